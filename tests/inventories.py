@@ -140,7 +140,33 @@ def compare(hcddl, seed, root):
     assert ", ".join(order) in said, f"seed {seed}: Ansible's order is {order}: {said}"
 
 
+def compare_limits(hcddl, root):
+    _, env = generate(0, root)
+    (root / "pis").write_text("[pi]\npi[1:9]\n[west]\npi2\npi7\ngate\n")
+    (root / "retry").write_text("pi3\ngate\n")
+    for limit in [
+        "pi[5:7]",
+        "pi[-1]",
+        "pi[6:]",
+        "west[0],pi9",
+        "pi:&west",
+        "all:!west",
+        "!pi",
+        "p?[12]*",
+        "~pi[3-5]|g",
+        "@retry",
+    ]:
+        flags = ["-ipis", f"--limit={limit}"]
+        _, said = connections([Path(sys.executable).with_name("ansible"), "all", "--list-hosts", *flags], root, env)
+        expected = re.findall(r"^    (\S+)$", said, re.MULTILINE)
+        _, said = connections([hcddl, "deploy", "status", "--timeout=1s", *flags], root, env)
+        found = re.findall(r"^(pi\d|gate)  ", said, re.MULTILINE)
+        assert expected and sorted(found) == sorted(expected), f"{limit}: Ansible takes {expected}: {said}"
+
+
 if __name__ == "__main__":
+    with tempfile.TemporaryDirectory() as folder:
+        compare_limits(Path(sys.argv[1]).resolve(), Path(folder))
     for number in range(int(sys.argv[2]), int(sys.argv[3])):
         with tempfile.TemporaryDirectory() as folder:
             compare(Path(sys.argv[1]).resolve(), number, Path(folder))

@@ -76,10 +76,19 @@ pub fn execute(args: &NodeArgs, service_arguments: &[String], registry: &Registr
             token: Some(std::path::absolute(token)?),
             policy,
         };
-        if args.autostart {
-            app::node::identify(address, token, args.name.as_deref(), &mut terms)?;
-            return autostart::install(&context(registry), &Service::of_device(), service_arguments)
-                .map(|()| Ending::Done);
+        if args.autostart || Service::is_trial() {
+            let (token, name) = app::node::identify(address, token, args.name.as_deref(), &mut terms)?;
+            if !args.autostart {
+                return Ok(Ending::Done);
+            }
+            // A renamed host stays the same site, and a copy of its card cannot join as another.
+            let pinned = (args.name.is_none() && token.name().is_none()).then(|| format!("--name={name}"));
+            return autostart::install(
+                &context(registry),
+                &Service::of_device(),
+                &[service_arguments, pinned.as_slice()].concat(),
+            )
+            .map(|()| Ending::Done);
         }
         crate::cli::interrupt::announce_as(if args.data_dir.is_some() {
             "leaving the run; nothing more is sent"

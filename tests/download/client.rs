@@ -30,7 +30,11 @@ fn proxies_follow_the_scheme_and_the_exceptions() {
             "{variable} {exceptions}"
         );
     }
-    assert!(proxy.heard().contains("Proxy-Authorization: Basic bWU6c2VjcmV0"));
+    let heard = proxy.heard();
+    assert!(
+        heard.starts_with(&format!("GET {}", server.url)) && heard.contains(": Basic bWU6c2VjcmV0"),
+        "{heard}"
+    );
     refused(get(&server.url, &[("ALL_PROXY", &address.replace("http", "socks5"))]), "is not an HTTP proxy");
     let secure = server.url.replace("http", "https");
     refused(get(&secure, &[("HTTP_PROXY", &address.replace("http", "socks5"))]), "is not an HTTP proxy");

@@ -117,3 +117,44 @@ fn hosts_that_cannot_take_part_are_named_before_anything_starts() {
     assert!(notes.contains("1 of 3 hosts cannot be used; nothing was started"), "{notes}");
     assert_eq!(lab.left_on("h1"), "");
 }
+
+#[test]
+#[ignore = "needs root: network namespaces, sshd and nft"]
+fn the_inventory_alone_stops_a_lost_run_and_spares_that_of_another_user() {
+    let lab = Lab::up(3);
+    lab.rounds(10_000);
+    let (code, dir, notes) = lab.deploy_run(&["--detach"]);
+    assert_eq!(code, 0, "{notes}");
+    let as_root = |line: &str| {
+        lab.lab(&[
+            "exec",
+            "h1",
+            "env",
+            "HOME=/run",
+            "sh",
+            "-c",
+            &format!("cd && {line}"),
+            env!("CARGO_BIN_EXE_hcddl"),
+        ])
+    };
+    as_root(
+        "echo h1 ansible_connection=local hcddl_program=$0 >hosts && \
+         echo '{topology: flat(1), model: softmax, data: blobs, training: {rounds: 9000}, devices: {workers: fixed(1s)}, \
+         deploy: {paced: true, port: 7900, placement: {global: h1, worker1: h1}}}' >s.yml && $0 deploy s.yml -i hosts --detach",
+    );
+    fs::remove_dir_all(dir.trim()).unwrap();
+
+    let by_inventory = |command: &str| {
+        let (code, said, notes) = lab.deploy(&[command, "-i", &lab.inventory()]);
+        assert_eq!(code, 0, "{said}{notes}");
+        said
+    };
+    assert_eq!(by_inventory("status").matches(": running").count(), 3);
+    assert!(!by_inventory("stop").contains(": running"));
+    by_inventory("clean");
+    assert!(as_root("$0 deploy status -i hosts").contains(": running"));
+    as_root("$0 deploy stop -i hosts");
+    for host in ["h1", "h2", "h3"] {
+        assert!(eventually(|| lab.left_on(host).is_empty()), "{host}: {}", lab.left_on(host));
+    }
+}

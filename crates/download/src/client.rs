@@ -1,11 +1,15 @@
 //! HTTP requests: certificate authorities, redirects, the access token and retries.
 
+use crate::forward::Forward;
 use crate::proxy::Proxies;
 use crate::{DownloadError, Variables};
+use base64::prelude::*;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use ureq::http::{Method, Uri};
 use ureq::tls::{Certificate, RootCerts, TlsConfig};
+use ureq::unversioned::resolver::DefaultResolver;
+use ureq::unversioned::transport::{Connector, DefaultConnector};
 use ureq::{Agent, Proxy};
 
 /// Consecutive attempts that may bring no further byte.
@@ -96,6 +100,15 @@ impl Client {
                 (200..300, _) => return Ok(response),
                 (300..400, _) if described => return Ok(response),
                 (300..400, Some(location)) => parse(&resolve(&uri, location))?,
+                (407, _) => {
+                    let challenges = response
+                        .headers()
+                        .get_all("proxy-authenticate")
+                        .iter()
+                        .filter_map(|own| own.to_str().ok());
+                    let advice = crate::TunnelProxy::advice("HTTP_PROXY", challenges);
+                    return Err(DownloadError::Settings(format!("the proxy answers 407; {advice}")));
+                }
                 (status @ (408 | 429 | 500..), _) => {
                     let reason = message(&response).map(|text| format!(": {text}")).unwrap_or_default();
                     let failed = DownloadError::network(format!("the server answers {status}{reason}"));
@@ -127,7 +140,16 @@ impl Client {
     ) -> Result<Response, DownloadError> {
         let proxy = self.proxies.choose(uri)?;
         let agent = self.agent(uri, proxy.clone())?;
-        let mut request = if method == Method::HEAD { agent.head(uri) } else { agent.get(uri) };
+        let forwarder = proxy.as_ref().filter(|_| uri.scheme_str() == Some("http"));
+        let target = forwarder.map_or_else(|| uri.to_string(), |proxy| at_proxy(uri, proxy));
+        let mut request = if method == Method::HEAD { agent.head(target) } else { agent.get(target) };
+        if let Some(proxy) = forwarder {
+            request = request.header("Host", server_of(uri));
+            if let Some(login) = crate::proxy::credentials(proxy) {
+                request =
+                    request.header("Proxy-Authorization", format!("Basic {}", BASE64_STANDARD.encode(login)));
+            }
+        }
         if offset > 0 {
             request = request.header("Range", format!("bytes={offset}-"));
         }
@@ -142,16 +164,36 @@ impl Client {
         if proxy.iter().map(Proxy::uri).chain([uri]).any(|uri| uri.scheme_str() == Some("https")) {
             config = config.tls_config(self.tls.get_or_init(tls).clone().map_err(DownloadError::Settings)?);
         }
+        let is_forwarded = proxy.is_some() && uri.scheme_str() == Some("http");
         let config = config
-            .proxy(proxy)
+            .proxy(proxy.filter(|_| !is_forwarded))
             .user_agent(concat!("hcddl/", env!("CARGO_PKG_VERSION")))
             .http_status_as_error(false)
             .max_redirects(0)
             .timeout_connect(Some(CONNECT_TIMEOUT.min(self.timeout)))
             .timeout_recv_response(Some(self.timeout))
             .timeout_per_read(Some(self.timeout));
+        if is_forwarded {
+            let connector = DefaultConnector::new().chain(Forward(format!("http://{}", server_of(uri))));
+            return Ok(Agent::with_parts(config.build(), connector, DefaultResolver::default()));
+        }
         Ok(config.build().new_agent())
     }
+}
+
+/// The host and the port.
+fn server_of(uri: &Uri) -> &str {
+    uri.authority().and_then(|authority| authority.as_str().rsplit('@').next()).unwrap_or_default()
+}
+
+/// The same address with the proxy in the place of its server.
+fn at_proxy(uri: &Uri, proxy: &Proxy) -> String {
+    let login = uri
+        .authority()
+        .and_then(|authority| authority.as_str().strip_suffix(server_of(uri)))
+        .unwrap_or_default();
+    let path = uri.path_and_query().map_or("/", |path| path.as_str());
+    format!("{}://{login}{}:{}{path}", proxy.uri().scheme_str().unwrap_or("http"), proxy.host(), proxy.port())
 }
 
 fn tls() -> Result<TlsConfig, String> {

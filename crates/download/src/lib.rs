@@ -3,6 +3,7 @@
 
 mod client;
 mod error;
+mod forward;
 pub mod hub;
 mod progress;
 mod proxy;

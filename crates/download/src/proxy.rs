@@ -31,11 +31,32 @@ impl TunnelProxy {
         if proxy.protocol() != ProxyProtocol::Http {
             return Err(DownloadError::Settings("HTTPS_PROXY must begin with http://".to_owned()));
         }
-        let login = proxy.username().map(|user| format!("{user}:{}", proxy.password().unwrap_or_default()));
-        // ureq has decoded both.
-        let credentials = login.map(String::into_bytes);
-        Ok(Some(Self { address: format!("{}:{}", proxy.host(), proxy.port()), credentials }))
+        Ok(Some(Self {
+            address: format!("{}:{}", proxy.host(), proxy.port()),
+            credentials: credentials(&proxy),
+        }))
     }
+
+    /// What to do about a proxy that answers 407 with these values of `Proxy-Authenticate`.
+    pub fn advice<'a>(variable: &str, challenges: impl Iterator<Item = &'a str>) -> String {
+        let words = Vec::from_iter(
+            challenges.flat_map(|own| own.split(',')).filter_map(|own| own.split_whitespace().next()),
+        );
+        let offers = |scheme: &&str| words.iter().any(|word| word.eq_ignore_ascii_case(scheme));
+        match ["Basic", "NTLM", "Negotiate", "Digest"].into_iter().find(offers) {
+            None | Some("Basic") => {
+                format!("the password is wrong or missing; write {variable}=http://USER:PASSWORD@HOST:PORT")
+            }
+            Some(scheme) => format!(
+                "it wants a login by {scheme}, and hcddl knows only Basic; run a relay such as Px or Cntlm, and name that in {variable}"
+            ),
+        }
+    }
+}
+
+/// `USER:PASSWORD`. ureq has decoded both.
+pub(crate) fn credentials(proxy: &Proxy) -> Option<Vec<u8>> {
+    proxy.username().map(|user| format!("{user}:{}", proxy.password().unwrap_or_default()).into_bytes())
 }
 
 impl Proxies {

@@ -58,6 +58,50 @@ pub fn prepare(cx: &Context<'_>, options: &StartOptions, dir: &Path) -> anyhow::
     Ok(())
 }
 
+/// Checks, in a service's own environment, that it can read its scenario and reach its hosts.
+pub fn try_as_service(
+    cx: &Context<'_>,
+    start: Option<&StartOptions>,
+    run: &RunOptions,
+) -> anyhow::Result<()> {
+    let (hosts, plan) = match start {
+        Some(options @ StartOptions { hosts: Hosts::Join(join), .. }) => {
+            prepare(cx, options, &run.run)?;
+            return super::block_on(super::reach::Reach::open(
+                &run.connection,
+                Some(&(join.address, join.token.clone())),
+            ))
+            .map(drop);
+        }
+        Some(options) => {
+            super::target::Target::load(options, cx).map(|target| (target.hosts, target.session.plan))?
+        }
+        None => {
+            let is_joined =
+                hcddl_deploy::deploy::controller::roster::Roster::read(&run.run)?.endpoint.is_some();
+            (
+                if is_joined { Vec::new() } else { known::read(&run.run)?.pool() },
+                session::of_run(&run.run, &Overrides::default(), cx)?.plan,
+            )
+        }
+    };
+    super::block_on(async {
+        let fleet = run.connection.connect(hosts.into_iter().filter(|host| !host.local).collect()).await?;
+        let problems = Vec::from_iter(
+            fleet.remotes.iter().filter_map(|remote| Some(remote.as_ref().err()?.to_string())),
+        );
+        let may_be_absent = (start.is_none() || plan.deploy.settings.min_workers.is_some())
+            && problems.len() < fleet.hosts.len();
+        fleet.close().await;
+        anyhow::ensure!(
+            problems.is_empty() || may_be_absent,
+            "{}\nA service does not have your SSH agent; give it a key without a passphrase by --private-key",
+            problems.join("\n")
+        );
+        Ok(())
+    })
+}
+
 /// What a controller's service does at each start. It begins or resumes the run, and disables itself when nothing is left to do.
 pub fn serve(
     cx: &Context<'_>,

@@ -5,6 +5,7 @@ use super::survey::Survey;
 use super::target::Target;
 use super::{StartOptions, block_on, registration, supplies};
 use crate::app::Context;
+use hcddl_deploy::deploy::agent::{sample, systemd};
 use hcddl_deploy::deploy::controller::check::{Findings, judge};
 use hcddl_deploy::deploy::controller::rehearsal::Rehearsal;
 use hcddl_deploy::deploy::controller::{self, Fleet, HostRecord, Location, Parcel, Probe, each, random_hex};
@@ -44,10 +45,27 @@ pub fn check<'a>(
             let parcel = parcel.map_or_else(|| check.parcel(), Ok)?;
             check.rehearse(&ready, Arc::new(parcel)).await;
         }
+        judge_controller(cx);
         let found = check.found;
         fleet.close().await;
         Ok((loaded, found))
     })
+}
+
+/// The controller needs most while it holds the samples of all hosts, as it just has.
+fn judge_controller(cx: &Context<'_>) {
+    let own = std::process::id();
+    if let Some(free) = sample::available_memory() {
+        let [needed, free] =
+            [sample::peak_of(own), free + sample::memory_of(own)].map(|bytes| bytes / 1_000_000);
+        let text = format!("needs about {needed} MB of memory, of {free} MB that are free");
+        if 10 * needed > 9 * free {
+            cx.warn(&format!("the controller {text}; keep the data on the hosts with `deploy.data`, or use a larger machine"));
+        } else {
+            cx.note("controller", &text);
+        }
+    }
+    systemd::logout_warning().inspect(|warning| cx.warn(&format!("on this machine, {warning}")));
 }
 
 /// A host with a problem is left out of the later steps.
@@ -200,7 +218,8 @@ pub fn serve(
             memory.server
         })
     };
-    let (rehearsal, report) = rehearsal::Rehearsal::open(dir, host, registry, &estimate)?;
+    let (rehearsal, mut report) = rehearsal::Rehearsal::open(dir, host, registry, &estimate)?;
+    report.facts.extend(systemd::logout_warning());
     say(&report.line())?;
     for listening in lines {
         say(&rehearsal.dial(&listening.split(' ').collect::<Vec<_>>()).line())?;

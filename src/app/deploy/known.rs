@@ -24,11 +24,22 @@ pub fn find(run: &Path) -> anyhow::Result<PathBuf> {
         None => {
             let run = run.display();
             let text = format!(
-                "found no deployed run at `{run}` or `runs/{run}`; name the directory that it was started with"
+                "found no deployed run at `{run}` or `runs/{run}`; name the directory that it was started with; if that is lost, \
+                 `status`, `stop` and `clean` take -i INVENTORY"
             );
             Err(Usage(text).into())
         }
     }
+}
+
+/// The deployed runs in a folder, the oldest first.
+pub fn all_in(folder: &Path) -> Vec<PathBuf> {
+    let dirs = folder.read_dir().into_iter().flatten().flatten().map(|entry| entry.path());
+    let mut runs = Vec::from_iter(dirs.filter(|dir| dir.join(RECORD).is_file()));
+    runs.sort_by_cached_key(|dir| {
+        (dir.join("plan.yml").metadata().and_then(|own| own.modified()).ok(), dir.clone())
+    });
+    runs
 }
 
 /// The record of a run.
@@ -40,8 +51,28 @@ pub fn read(dir: &Path) -> anyhow::Result<Record> {
     })?)
 }
 
-/// A run with connections to its hosts.
+/// A run with connections to the hosts that answer within the timeout. A device stays registered when it loses power.
 pub async fn open(cx: &Context<'_>, options: &RunOptions) -> anyhow::Result<(PathBuf, Record, Fleet, Reach)> {
+    let (dir, record, mut fleet, reach) = connect(cx, options).await?;
+    let limit = fleet.timeout;
+    let answering = fleet.each(|_, remote| async move {
+        if remote.is_joined() && tokio::time::timeout(limit, controller::Probe::of(&remote)).await.is_err() {
+            return Err(RemoteError::Unreachable {
+                host: remote.name,
+                problem: format!("no answer within {limit:?}; --timeout waits longer"),
+            });
+        }
+        Ok(remote)
+    });
+    fleet.remotes = answering.await;
+    Ok((dir, record, fleet, reach))
+}
+
+/// A run with connections to its hosts, for a command that waits for absent ones.
+pub async fn connect(
+    cx: &Context<'_>,
+    options: &RunOptions,
+) -> anyhow::Result<(PathBuf, Record, Fleet, Reach)> {
     let dir = find(&options.run)?;
     let record = read(&dir)?;
     let reach = Reach::of_run(cx, &options.connection, &dir, &record).await?;

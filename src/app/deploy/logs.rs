@@ -1,16 +1,18 @@
 //! Reads the logs of a run's nodes.
 
+mod follow;
+
 use super::{RunOptions, block_on, known};
 use crate::app::{Context, Ending, Usage};
 use futures_util::StreamExt;
 use hcddl_deploy::deploy::controller::action::Action;
 use hcddl_deploy::deploy::controller::{Fleet, Record};
 use hcddl_deploy::deploy::node_file;
+use hcddl_deploy::deploy::remote::Remote;
 use std::path::Path;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 use tokio::io::AsyncReadExt;
-use tokio::sync::mpsc;
 use tokio_util::codec::{FramedRead, LinesCodec, LinesCodecError};
 
 /// Characters of a line that are shown; bytes of one that is read.
@@ -36,8 +38,37 @@ pub fn read(cx: &Context<'_>, options: &LogOptions, on_line: OnLine<'_>) -> anyh
         return local(options, on_line, &dir, &chosen);
     }
     block_on(async {
-        let (_, record, fleet, _reach) = known::open(cx, &options.run).await?;
-        let ended = remote(cx, options, on_line, &record, &fleet, &chosen).await;
+        let (_, record, fleet, reach) = if options.follow {
+            known::connect(cx, &options.run).await?
+        } else {
+            known::open(cx, &options.run).await?
+        };
+        let shown = async {
+            if !options.follow {
+                return remote(cx, options, on_line, &record, &fleet, &chosen).await;
+            }
+            let (dialled, away) = Default::default();
+            let follower = follow::Follower {
+                cx,
+                on_line,
+                dir: &dir,
+                record: &record,
+                fleet: &fleet,
+                reach: &reach,
+                dialled,
+                away,
+            };
+            follower.follow(&chosen, options.lines).await
+        };
+        let interrupted = async {
+            while !cx.interrupt().load(Ordering::SeqCst) {
+                tokio::time::sleep(Duration::from_millis(100)).await;
+            }
+        };
+        let ended = tokio::select! {
+            ended = shown => ended,
+            () = interrupted => Ok(Ending::Interrupted),
+        };
         fleet.close().await;
         ended
     })
@@ -89,56 +120,40 @@ async fn remote(
     fleet: &Fleet,
     chosen: &[(usize, String)],
 ) -> anyhow::Result<Ending> {
-    let (lines, mut read) = mpsc::channel::<Result<(String, String), String>>(256);
-    for (host, node) in chosen.iter().filter(|(host, _)| !record.hosts[*host].is_vacant()) {
-        let action = Action::Log { node: node.clone(), lines: options.lines, follow: options.follow };
-        let (node, lines, remote) = (node.clone(), lines.clone(), fleet.remotes[*host].clone());
-        let (host, run) = (record.hosts[*host].clone(), record.run.clone());
-        tokio::spawn(async move {
-            let shown = async {
-                let remote = remote.map_err(|error| error.to_string())?;
-                let script = action.command(&remote, &host, &run);
-                let started = remote.start("read a log", &script).await.map_err(|error| error.to_string())?;
-                let mut process = started;
-                let lines_of = LinesCodec::new_with_max_length(LINE_MAX);
-                let mut text = FramedRead::new(&mut process.stdout, lines_of);
-                while let Some(line) = text.next().await {
-                    let line = match line {
-                        Ok(line) => line,
-                        Err(LinesCodecError::MaxLineLengthExceeded) => continue,
-                        Err(LinesCodecError::Io(_)) => break,
-                    };
-                    if lines.send(Ok((node.clone(), line))).await.is_err() {
-                        return Ok(());
-                    }
-                }
-                let mut said = String::new();
-                let _ = (&mut process.stderr).take(1 << 16).read_to_string(&mut said).await;
-                if said.trim().is_empty() { Ok(()) } else { Err(format!("{}: {}", remote.name, said.trim())) }
-            };
-            if let Err(problem) = shown.await {
-                let _ = lines.send(Err(problem)).await;
-            }
-        });
-    }
-    drop(lines);
-    let interrupt = cx.interrupt();
-    let mut good = true;
-    loop {
-        tokio::select! {
-            next = read.recv() => match next {
-                None => return Ok(if good { Ending::Done } else { Ending::Failed }),
-                Some(Ok((node, line))) => on_line((chosen.len() > 1).then_some(node.as_str()), &line)?,
-                Some(Err(problem)) => {
-                    good = false;
-                    cx.warn(&problem);
-                }
-            },
-            () = tokio::time::sleep(Duration::from_millis(100)) => {
-                if interrupt.load(Ordering::SeqCst) {
-                    return Ok(Ending::Interrupted);
-                }
-            }
+    let show = async |(host, node): &(usize, String)| match &fleet.remotes[*host] {
+        Ok(remote) => {
+            let action = Action::Log { node: node.clone(), lines: options.lines, follow: false };
+            let script = action.command(remote, &record.hosts[*host], &record.run);
+            tail(remote, &script, |line| on_line((chosen.len() > 1).then_some(node), &line)).await
+        }
+        Err(error) => Ok(Some(error.to_string())),
+    };
+    let occupied = chosen.iter().filter(|(host, _)| !record.hosts[*host].is_vacant());
+    let problems = futures_util::future::try_join_all(occupied.map(&show)).await?;
+    problems.iter().flatten().for_each(|problem| cx.warn(problem));
+    Ok(known::ending(problems.iter().all(Option::is_none)))
+}
+
+/// Passes on the lines of a script. Returns what went wrong on the host, and fails only if `take` does.
+async fn tail(
+    remote: &Remote,
+    script: &str,
+    mut take: impl FnMut(String) -> anyhow::Result<()>,
+) -> anyhow::Result<Option<String>> {
+    let mut process = match remote.start("read a log", script).await {
+        Ok(process) => process,
+        Err(error) => return Ok(Some(error.to_string())),
+    };
+    let mut text = FramedRead::new(&mut process.stdout, LinesCodec::new_with_max_length(LINE_MAX));
+    while let Some(line) = text.next().await {
+        match line {
+            Ok(line) => take(line)?,
+            Err(LinesCodecError::Io(error)) if error.kind() != std::io::ErrorKind::InvalidData => break,
+            // A line that is too long, or that a power cut has garbled. The stream pauses once after an error.
+            Err(_) => drop(text.next().await),
         }
     }
+    let mut said = String::new();
+    let _ = (&mut process.stderr).take(1 << 16).read_to_string(&mut said).await;
+    Ok((!said.trim().is_empty()).then(|| format!("{}: {}", remote.name, said.trim())))
 }

@@ -2,6 +2,7 @@
 
 pub(crate) mod autostart;
 mod build;
+pub(crate) mod by_inventory;
 pub(crate) mod check;
 mod delivery;
 mod fetch;

@@ -99,12 +99,14 @@ impl Reach {
                 outsiders: Default::default(),
             };
             let age = dir.join(RELAY).metadata()?.modified()?.elapsed().unwrap_or_default();
-            reach.wait_for_devices(cx, record, RECONNECT.saturating_sub(age)).await?;
+            reach
+                .wait_for_devices(cx, record, RECONNECT.saturating_sub(age).min(connection.timeout()))
+                .await?;
             return Ok(reach);
         }
         let mut reach = Self::open(connection, endpoint.as_ref()).await?;
         reach.share(dir)?;
-        reach.wait_for_devices(cx, record, RECONNECT.max(connection.timeout)).await?;
+        reach.wait_for_devices(cx, record, connection.timeout()).await?;
         Ok(reach)
     }
 

@@ -199,9 +199,18 @@ async fn wait(
             |count| registered >= count,
         ) || is_late && has_minimum
         {
-            cx.note("joined", &names);
             let next = "wait for more with --devices, or check the names in `deploy.placement`";
-            return Ok((pool.map_err(|why| Usage(format!("too few devices: {why}; {next}")))?, pins));
+            let pool = pool.map_err(|why| Usage(format!("too few devices: {why}; {next}")))?;
+            let (pinned, free): (Vec<_>, Vec<_>) =
+                pool.iter().partition(|host| pins.values().any(|name| *name == host.name));
+            let placed = pinned.into_iter().chain(free.into_iter().take(plan.nodes.len() - pins.len()));
+            let joined = BTreeSet::from_iter(
+                placed
+                    .filter(|host| devices.contains(host) && !is_controller(host))
+                    .map(|host| host.name.as_str()),
+            );
+            cx.note("joined", &Vec::from_iter(joined).join(", "));
+            return Ok((pool, pins));
         }
         anyhow::ensure!(
             !is_late,

@@ -218,7 +218,7 @@ fn unit(run: &str, host: &HostRecord, node: &str) -> Result<String, Usage> {
         path => path,
     };
     Ok(format!(
-        "[Unit]\nDescription=hcddl {run}: {node}\nAfter=network-online.target\nWants=network-online.target\n\n\
+        "[Unit]\nDescription=hcddl {run}: {node}\nAfter=network-online.target\nWants=network-online.target\nStartLimitIntervalSec=0\n\n\
          [Service]\nUser={user}\nExecStart={program} node {} {node}\nRestart=on-failure\nRestartSec=2\n\n\
          [Install]\nWantedBy=multi-user.target\n",
         host.run_dir(run)

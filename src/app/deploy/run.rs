@@ -293,7 +293,7 @@ impl Run<'_> {
                 let (host, run) = (&host.host.name, &self.record.run);
                 anyhow::bail!(
                     "`{host}` is in use by the run `{other}`, so `{run}` was not started; wait for it, or end it: hcddl \
-                     deploy stop {other} (or its directory, if `--out` named one)"
+                     deploy stop {other} -i INVENTORY (or, in the place of both, its directory)"
                 );
             }
         }

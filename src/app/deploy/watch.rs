@@ -43,7 +43,7 @@ async fn follow(
     options: &RunOptions,
     mirror: Option<&Arc<Mirror>>,
 ) -> anyhow::Result<Option<(End, Status)>> {
-    let (dir, record, fleet, reach) = known::open(cx, options).await?;
+    let (dir, record, fleet, reach) = known::connect(cx, options).await?;
     let mut following = Following::new(&record, Mode::Watch).with_mirror(mirror.cloned());
     mirror.inspect(|mirror| mirror.take_over(&record));
     let show = |hosts: &[HostState]| {

@@ -2,6 +2,7 @@
 
 mod facts;
 mod self_test;
+mod troubles;
 
 pub use self_test::SelfTest;
 
@@ -37,8 +38,11 @@ pub struct Diagnosis {
     pub facts: Map<String, Value>,
     /// The results of the self-test.
     pub tests: Vec<SelfTest>,
-    /// Wrong digests, or why the machine could not be examined.
+    /// Wrong digests, services that do not work, or why the machine could not be examined.
     pub problems: Vec<String>,
+    /// Settings that can slow a run down or end it.
+    #[serde(default)]
+    pub warnings: Vec<String>,
 }
 
 /// Examines this machine or each host, like `hcddl doctor`.
@@ -67,7 +71,13 @@ pub fn doctor(cx: &Context<'_>, options: &DoctorOptions) -> Result<Vec<Diagnosis
             }
         };
         cx.check_cancelled()?;
-        Ok(found.into_iter().map(|(host, found)| conclude(host, found)).collect())
+        let all = Vec::from_iter(found.into_iter().map(|(host, found)| conclude(host, found)));
+        for own in &all {
+            own.warnings
+                .iter()
+                .for_each(|warning| cx.warn(&format!("{}: {}", own.host, in_cell(warning, 400))));
+        }
+        Ok(all)
     })
 }
 
@@ -83,8 +93,16 @@ fn examine(cx: &Context<'_>) -> Diagnosis {
         Err(error) => (vec![format!("the self-test cannot run: {error:#}")], Vec::new()),
     };
     // After the load, which a weak power supply needs in order to show.
-    let facts = facts::gather();
-    Diagnosis { version: env!("HCDDL_VERSION").to_owned(), facts, tests, problems, ..Diagnosis::default() }
+    let (facts, warnings) = (facts::gather(), troubles::warnings());
+    let problems = [problems, hcddl_deploy::deploy::agent::systemd::troubles()].concat();
+    Diagnosis {
+        version: env!("HCDDL_VERSION").to_owned(),
+        facts,
+        tests,
+        problems,
+        warnings,
+        ..Diagnosis::default()
+    }
 }
 
 /// A host's answer. Its digests are checked again, since another build may expect others.

@@ -42,7 +42,7 @@ pub struct TargetArgs {
     /// Group of hosts to use [default: pool if there is one, else all]
     #[arg(long, value_name = "GROUP")]
     group: Option<String>,
-    /// Use only these comma-separated hosts and groups; a leading ! excludes one
+    /// Use only the hosts that match this pattern of Ansible
     #[arg(short, long, value_name = "HOSTS")]
     limit: Option<String>,
     /// SSH user for hosts without `ansible_user`
@@ -171,9 +171,9 @@ pub fn programs(binaries: &[String]) -> anyhow::Result<Programs> {
 // A run that was started before.
 #[derive(Clone, Debug, Args)]
 pub struct KnownArgs {
-    /// The local run directory, or its name under runs/
+    /// The local run directory, or its name under runs/; commands that only read take the latest by default
     #[arg(value_name = "RUN")]
-    pub run: PathBuf,
+    pub run: Option<PathBuf>,
     #[command(flatten)]
     pub reach: ReachArgs,
     /// Stop the run's active controller and take over
@@ -181,10 +181,31 @@ pub struct KnownArgs {
     pub take_over: bool,
 }
 
+/// The run that is named, or else the latest under `runs/`.
+pub fn named_or_latest(run: Option<&PathBuf>) -> Result<PathBuf, Usage> {
+    let latest = || crate::app::deploy::known::all_in("runs".as_ref()).pop();
+    let found = run.cloned().or_else(|| {
+        latest().inspect(|dir| crate::cli::output::note("latest run", &dir.display().to_string()))
+    });
+    found.ok_or_else(|| Usage("there is no deployed run under runs/; name a run's directory".to_owned()))
+}
+
 impl KnownArgs {
-    pub fn options(&self) -> RunOptions {
+    /// For a command that only reads.
+    pub fn or_latest(&self) -> Result<RunOptions, Usage> {
+        Ok(self.options(named_or_latest(self.run.as_ref())?))
+    }
+
+    pub fn named(&self) -> Result<RunOptions, Usage> {
+        let missing = || {
+            Usage("name a run's directory, or pass -i INVENTORY for all your runs on those hosts".to_owned())
+        };
+        Ok(self.options(self.run.clone().ok_or_else(missing)?))
+    }
+
+    pub fn options(&self, run: PathBuf) -> RunOptions {
         RunOptions {
-            run: self.run.clone(),
+            run,
             connection: self.reach.connection(),
             take_over: self.take_over,
             join: None,

@@ -15,7 +15,7 @@ pub struct LogsArgs {
     /// Select nodes by name, host or role (global, local, worker, peer) [default: all]
     #[arg(value_name = "HOST|ROLE|NODE")]
     what: Option<String>,
-    /// Keep printing new lines
+    /// Keep printing new lines until the run ends
     #[arg(short, long)]
     follow: bool,
     /// Number of recent lines per node
@@ -25,7 +25,7 @@ pub struct LogsArgs {
 
 pub fn execute(args: &LogsArgs, registry: &Registry) -> anyhow::Result<Ending> {
     let options = LogOptions {
-        run: args.known.options(),
+        run: args.known.or_latest()?,
         what: args.what.clone(),
         follow: args.follow,
         lines: args.lines,

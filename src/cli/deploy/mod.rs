@@ -2,6 +2,7 @@
 
 mod args;
 mod build;
+mod by_inventory;
 mod check;
 mod host;
 mod known;
@@ -65,8 +66,8 @@ enum What {
     /// Show the logs of a run's nodes
     Logs(logs::LogsArgs),
     /// Stop a run; its files stay on the hosts
-    Stop(KnownArgs),
-    /// Stop a run and remove its files from the hosts
+    Stop(known::StopArgs),
+    /// Stop a run, or those of a study, and remove the files from the hosts
     Clean(known::CleanArgs),
     /// Copy the nodes' output into the local run directory
     Fetch(KnownArgs),

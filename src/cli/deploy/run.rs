@@ -121,6 +121,10 @@ fn service(cx: &Context<'_>, args: &RunArgs, arguments: &[String]) -> anyhow::Re
         autostart::install(cx, &Service::of_run(&dir), &[arguments, &["--as-service".to_owned()]].concat())?;
         return Ok(Ending::Done);
     }
+    if Service::is_trial() {
+        return autostart::try_as_service(cx, start.as_ref(), &args.resume_options(dir))
+            .map(|()| Ending::Done);
+    }
     let deployed = autostart::serve(cx, start.as_ref(), &args.resume_options(dir), &args.programs()?)?;
     show(args, &deployed)?;
     // systemd would restart a service that has failed for good.

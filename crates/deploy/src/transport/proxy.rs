@@ -60,9 +60,15 @@ async fn ask(proxy: &TunnelProxy, address: &str) -> io::Result<TcpStream> {
     }
     let answer = String::from_utf8_lossy(&answer);
     let status = answer.lines().next().and_then(|line| line.split_once(' ')).unwrap_or_default().1;
+    let challenges = answer
+        .lines()
+        .filter_map(|line| line.split_once(':'))
+        .filter(|(name, _)| name.eq_ignore_ascii_case("proxy-authenticate"));
     let hint = match status.get(..3) {
         Some(code) if code.starts_with('2') => return Ok(tcp),
-        Some("407") => "; write HTTPS_PROXY=http://USER:PASSWORD@HOST:PORT",
+        Some("407") => {
+            &format!("; {}", TunnelProxy::advice("HTTPS_PROXY", challenges.map(|(_, value)| value)))
+        }
         Some("403") => "; many proxies allow only port 443",
         _ => "",
     };

@@ -47,6 +47,8 @@ impl Run<'_> {
             forks: self.fleet.forks,
             timeout: self.fleet.timeout,
         };
+        hcddl_deploy::deploy::agent::systemd::logout_warning()
+            .inspect(|warning| self.cx.warn(&format!("on this machine, {warning}")));
         let is_joined = self.reach.is_joined();
         self.fleet.close().await;
         drop(self.reach);

@@ -1,6 +1,7 @@
 //! `deploy.autostart`: a systemd user service or a crontab entry that starts a run's supervisor at boot. `--autostart`
 //! does the same for a site or a controller.
 
+use super::systemd::{self, systemctl};
 use crate::deploy::remote::{quote, sha256};
 use crate::deploy::site::home;
 use hcddl_files::atomic;
@@ -12,6 +13,10 @@ use std::process::{Command, Stdio};
 
 /// What both kinds of entry run. It exists in the run's directory as long as an entry may.
 const SCRIPT: &str = "boot.sh";
+/// Makes a service's command check what it needs, and end.
+const TRIAL: &str = "HCDDL_SERVICE_TRIAL";
+/// A service that systemd cannot execute has failed by then.
+const FIRST_LOOK: std::time::Duration = std::time::Duration::from_secs(1);
 
 /// Installs the entry for the run in `dir`, an absolute path.
 ///
@@ -21,7 +26,7 @@ pub fn install(kind: Autostart, dir: &Path) -> io::Result<()> {
     let [program, run, log] = [hcddl_files::program()?, dir.to_owned(), dir.join(super::LOG)]
         .map(|path| quote(&path.to_string_lossy()));
     let command = format!("exec {program} agent --boot {run} >>{log} 2>&1");
-    install_entry(kind, dir, &command, "supervisor", "on-abnormal")
+    install_entry(kind, dir, &command, "supervisor")
 }
 
 /// A command of the user that systemd keeps running, also after a reboot.
@@ -54,21 +59,29 @@ impl Service {
         self.dir.join(SCRIPT).exists()
     }
 
-    /// Writes, enables and starts the unit. The command runs in the current directory.
+    /// Whether this process only tries a service's environment.
+    #[must_use]
+    pub fn is_trial() -> bool {
+        std::env::var_os(TRIAL).is_some()
+    }
+
+    /// Tries the command, and then writes, enables and starts the unit. The command runs in the current directory.
     pub fn install(&self, words: &[String]) -> io::Result<()> {
         let folder = quote(&std::env::current_dir()?.to_string_lossy());
         let command = Vec::from_iter(words.iter().map(|word| quote(word))).join(" ");
+        let (command, name) = (format!("cd {folder} && exec {command}"), self.name());
+        check_lingering()?;
+        try_command(&command)?;
         fs::create_dir_all(&self.dir)?;
-        install_entry(
-            Autostart::Systemd,
-            &self.dir,
-            &format!("cd {folder} && exec {command}"),
-            self.role,
-            "on-failure",
-        )?;
-        systemctl(&["daemon-reload"])
-            .and_then(|()| systemctl(&["restart", &self.name()]))
-            .inspect_err(|_| _ = self.disable())
+        install_entry(Autostart::Systemd, &self.dir, &command, self.role)?;
+        let started =
+            systemctl(&["daemon-reload"]).and_then(|_| systemctl(&["restart", &name])).and_then(|_| {
+                std::thread::sleep(FIRST_LOOK);
+                systemd::trouble(&name).map_or(Ok(()), |trouble| {
+                    Err(io::Error::other(format!("{trouble}\n{}", systemd::journal(&name))))
+                })
+            });
+        started.inspect_err(|_| _ = self.remove())
     }
 
     /// Removes the unit. Its process goes on.
@@ -82,23 +95,25 @@ impl Service {
     pub fn remove(&self) -> io::Result<()> {
         let stopped = systemctl(&["stop", &self.name()]);
         self.disable()?;
-        stopped.and_then(|()| systemctl(&["daemon-reload"]))
+        stopped.and_then(|_| systemctl(&["daemon-reload"])).map(drop)
     }
 }
 
-fn systemctl(words: &[&str]) -> io::Result<()> {
-    let problem = match Command::new("systemctl").arg("--user").args(words).output() {
-        Ok(output) if output.status.success() => return Ok(()),
-        Ok(output) => String::from_utf8_lossy(&output.stderr).trim().to_owned(),
-        Err(error) => error.to_string(),
-    };
-    Err(io::Error::other(format!(
-        "`systemctl --user {}` failed: {problem}; log in as this user, not through `su` or `sudo`",
-        words.join(" ")
-    )))
+/// Runs it with the variables that systemd and the script will give it, and none of this terminal's.
+fn try_command(command: &str) -> io::Result<()> {
+    let manager = systemctl(&["show-environment"])?;
+    let mut shell = Command::new("/bin/sh");
+    shell.args(["-c", command]).env_clear().envs(std::env::var_os("HOME").map(|home| ("HOME", home)));
+    let output = shell.envs(systemd::properties(&manager)).envs(kept_variables()).env(TRIAL, "1").output()?;
+    if output.status.success() {
+        return Ok(());
+    }
+    let said = String::from_utf8_lossy(&output.stderr);
+    let said = said.split_once("error: ").map_or(&*said, |(_, error)| error).trim();
+    Err(io::Error::other(format!("nothing was installed, because the command fails as a service: {said}")))
 }
 
-fn install_entry(kind: Autostart, dir: &Path, command: &str, role: &str, restart: &str) -> io::Result<()> {
+fn install_entry(kind: Autostart, dir: &Path, command: &str, role: &str) -> io::Result<()> {
     let script = dir.join(SCRIPT).display().to_string();
     // Cron and systemd each give these a meaning of their own, also within quotes.
     if script.contains(['%', '$', '\\', '"', '\'', '\n']) {
@@ -113,10 +128,16 @@ fn install_entry(kind: Autostart, dir: &Path, command: &str, role: &str, restart
         return write_crontab(&table);
     }
     check_lingering()?;
-    write_script(dir, command)?;
+    // The pause grows by 5 s with each restart, up to a minute. `RestartSteps` would need systemd 254.
+    let restarts =
+        format!("systemctl --user show {} --property=NRestarts --value 2>/dev/null", entry_name(dir));
+    write_script(
+        dir,
+        &format!("n=$({restarts})\nsleep $((n < 2 ? 0 : n < 12 ? 5 * (n - 1) : 55))\n{command}"),
+    )?;
     let [link, unit] = unit_paths(dir)?;
     link.parent().map_or(Ok(()), fs::create_dir_all)?;
-    atomic::replace(&unit, unit_text(&script, role, restart).as_bytes())?;
+    atomic::replace(&unit, unit_text(&script, role).as_bytes())?;
     remove_if_there(&link)?;
     std::os::unix::fs::symlink(unit, &link)?;
     link.parent().map_or(Ok(()), atomic::sync_folder)
@@ -142,23 +163,19 @@ fn entry_name(dir: &Path) -> String {
     format!("hcddl-{}", &sha256(dir.as_os_str().as_encoded_bytes())[..12])
 }
 
-/// Nothing sets the environment at boot, so the script repeats what the nodes depend on.
-fn write_script(dir: &Path, command: &str) -> io::Result<()> {
+/// Nothing sets the environment at boot, so the script repeats what the nodes depend on. An SSH agent ends with its login.
+fn kept_variables() -> impl Iterator<Item = (std::ffi::OsString, std::ffi::OsString)> {
     let is_kept = |name: &str| {
-        let names = [
-            "PATH",
-            "PYTHONPATH",
-            "LD_LIBRARY_PATH",
-            "HTTPS_PROXY",
-            "NO_PROXY",
-            "HF_HOME",
-            "HF_HUB_CACHE",
-            "ANSIBLE_CONFIG",
-        ];
-        name.starts_with("HCDDL_") || names.contains(&name.to_uppercase().as_str())
+        let names = "PATH PYTHONPATH LD_LIBRARY_PATH HTTP_PROXY HTTPS_PROXY ALL_PROXY NO_PROXY HF_HOME HF_ENDPOINT XDG_CACHE_HOME RUST_LOG";
+        ["HCDDL_", "HF_HUB_", "SSL_CERT_", "ANSIBLE_"].iter().any(|prefix| name.starts_with(prefix))
+            && !name.contains("PASS")
+            || names.split(' ').any(|known| known.eq_ignore_ascii_case(name))
     };
-    let variables = std::env::vars_os().filter(|(name, _)| name.to_str().is_some_and(is_kept));
-    let exports: Vec<String> = variables
+    std::env::vars_os().filter(move |(name, _)| name.to_str().is_some_and(is_kept))
+}
+
+fn write_script(dir: &Path, command: &str) -> io::Result<()> {
+    let exports: Vec<String> = kept_variables()
         .map(|(name, value)| {
             format!("export {}\n", quote(&format!("{}={}", name.display(), value.display())))
         })
@@ -220,12 +237,12 @@ fn unit_paths(dir: &Path) -> io::Result<[PathBuf; 2]> {
 }
 
 /// `ConditionHost` is for homes that several hosts share. Without `OOMPolicy`, one killed node would end them all.
-fn unit_text(script: &str, role: &str, restart: &str) -> String {
+fn unit_text(script: &str, role: &str) -> String {
     format!(
-        "[Unit]\nDescription=hcddl {role}\nConditionHost={}\nStartLimitIntervalSec=300\nStartLimitBurst=20\n\n\
-         [Service]\nExecStart=/bin/sh \"{script}\"\nKillMode=mixed\nOOMPolicy=continue\nRestart={restart}\nRestartSec=5\nSuccessExitStatus=130\n\n\
+        "[Unit]\nDescription=hcddl {role}\n{}ConditionPathExists={script}\nStartLimitIntervalSec=0\n\n\
+         [Service]\nExecStart=/bin/sh \"{script}\"\nKillMode=mixed\nOOMPolicy=continue\nRestart=on-failure\nRestartSec=5\nSuccessExitStatus=130\n\n\
          [Install]\nWantedBy=default.target\n",
-        rustix::system::uname().nodename().to_string_lossy()
+        systemd::machine_id().map(|id| format!("ConditionHost={id}\n")).unwrap_or_default()
     )
 }
 

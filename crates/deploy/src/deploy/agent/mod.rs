@@ -12,6 +12,8 @@ pub mod restart;
 pub mod sample;
 pub mod socket;
 pub mod status;
+#[doc(hidden)]
+pub mod systemd;
 mod throttling;
 #[doc(hidden)]
 pub mod watching;

@@ -176,7 +176,8 @@ pub fn uptime() -> Option<Duration> {
 }
 
 /// The memory that this process could still take: what the host has available, within the limits of its cgroups.
-pub(crate) fn available_memory() -> Option<u64> {
+#[must_use]
+pub fn available_memory() -> Option<u64> {
     let available = kilobytes(&fs::read_to_string("/proc/meminfo").ok()?, "MemAvailable:")?;
     let cgroups = fs::read_to_string("/proc/self/cgroup").unwrap_or_default();
     let own = Path::new("/sys/fs/cgroup")

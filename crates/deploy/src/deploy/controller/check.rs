@@ -55,7 +55,9 @@ pub fn judge(host: &str, has_program: bool, probe: &Probe, binaries: &Binaries) 
         }
     }
     if let Some(run) = &probe.holder {
-        findings.problems.push(format!("the run `{run}` is on it; `hcddl deploy stop {run}` ends it"));
+        findings
+            .problems
+            .push(format!("the run `{run}` is on it; `hcddl deploy stop {run} -i INVENTORY` ends it"));
     }
     findings
 }

@@ -9,6 +9,8 @@ pub mod check;
 pub mod checkout;
 mod closing;
 #[doc(hidden)]
+pub mod contents;
+#[doc(hidden)]
 pub mod course;
 #[doc(hidden)]
 pub mod fetch;

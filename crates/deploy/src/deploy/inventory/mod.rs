@@ -9,6 +9,7 @@ mod config;
 mod connection;
 mod ini;
 mod json;
+mod pattern;
 mod range;
 mod raw;
 mod resolve;
@@ -26,7 +27,7 @@ use hcddl_domain::error::UserError;
 use hcddl_domain::table::nearest;
 use hcddl_domain::text;
 use serde::{Deserialize, Serialize};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::io::Read;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -131,8 +132,7 @@ impl Inventory {
     }
 
     /// The devices to use, in order: those of `group`, else of the group `pool` if there is one, else all; of these
-    /// the ones that `limit` leaves: names of hosts and groups separated by commas, `*` in them for any text, `!` in
-    /// front for all but these.
+    /// the ones that `limit` leaves, which is a host pattern of Ansible.
     ///
     /// # Errors
     /// [`UserError`] for an unknown group, a limit that matches nothing, and an empty pool.
@@ -146,15 +146,7 @@ impl Inventory {
             return Err(self.unknown("--group", "group", named, self.groups.keys().map(String::as_str)));
         };
         let mut chosen = members.clone();
-        let terms =
-            limit.unwrap_or_default().split([',', ':']).map(str::trim).filter(|term| !term.is_empty());
-        let (without, with): (Vec<&str>, Vec<&str>) = terms.partition(|term| term.starts_with('!'));
-        if !with.is_empty() {
-            let wanted = self.matches(&with)?;
-            chosen.retain(|host| wanted.contains(host));
-        }
-        let unwanted = self.matches(&without)?;
-        chosen.retain(|host| !unwanted.contains(host));
+        self.limit(&mut chosen, limit.unwrap_or_default())?;
         if chosen.is_empty() {
             let message = match limit {
                 Some(limit) => format!("`--limit {limit}` leaves no host of the group `{named}`"),
@@ -167,25 +159,6 @@ impl Inventory {
             ));
         }
         Ok(chosen)
-    }
-
-    fn matches(&self, terms: &[&str]) -> Result<BTreeSet<usize>, UserError> {
-        let mut found = BTreeSet::new();
-        for term in terms {
-            let pattern = term.trim_start_matches('!');
-            let named = (0..self.hosts.len()).filter(|host| wildcard(pattern, &self.hosts[*host].name));
-            let groups = self.groups.iter().filter(|(name, _)| wildcard(pattern, name));
-            let mut matching =
-                named.chain(groups.flat_map(|(_, members)| members.iter().copied())).peekable();
-            let nobody = matching.peek().is_none();
-            found.extend(matching);
-            if nobody {
-                let names = self.hosts.iter().map(|host| host.name.as_str());
-                let names = names.chain(self.groups.keys().map(String::as_str));
-                return Err(self.unknown("--limit", "host or group", pattern, names));
-            }
-        }
-        Ok(found)
     }
 
     fn unknown<'a>(
@@ -298,21 +271,6 @@ pub fn doubtful_addresses(pool: &[Host]) -> Vec<String> {
         ));
     }
     warnings
-}
-
-/// Whether a name is what a pattern says; `*` is any text.
-fn wildcard(pattern: &str, name: &str) -> bool {
-    let Some((head, rest)) = pattern.split_once('*') else { return pattern == name };
-    let (middle, tail) = rest.rsplit_once('*').unwrap_or(("", rest));
-    let Some(mut left) = name.strip_prefix(head).and_then(|left| left.strip_suffix(tail)) else {
-        return false;
-    };
-    // The first place for each part leaves the most room for those behind it.
-    middle.split('*').all(|part| {
-        let after = left.find(part).map(|at| &left[at + part.len()..]);
-        left = after.unwrap_or(left);
-        after.is_some()
-    })
 }
 
 #[cfg(test)]

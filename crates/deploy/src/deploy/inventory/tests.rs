@@ -292,6 +292,7 @@ fn names_of_groups_lead_nowhere() {
 
 #[test]
 fn stars_stand_for_any_text() {
+    let matches = |pattern: &str, name: &str| super::pattern::glob(pattern).unwrap().matches(name);
     for (pattern, name, is) in [
         ("*", "", true),
         ("a*", "abc", true),
@@ -306,8 +307,8 @@ fn stars_stand_for_any_text() {
         ("*ab*ab", "ab", false),
         ("*\u{e9}*", "x\u{e9}y", true),
     ] {
-        assert_eq!(super::wildcard(pattern, name), is, "{pattern} {name}");
+        assert_eq!(matches(pattern, name), is, "{pattern} {name}");
     }
     // Trying every way would take longer than anybody lives.
-    assert!(!super::wildcard(&"*a".repeat(2000), &"a".repeat(1999)));
+    assert!(!matches(&"*a".repeat(2000), &"a".repeat(1999)));
 }
