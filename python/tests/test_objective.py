@@ -69,7 +69,7 @@ def test_every_reader_has_the_same_objective(seed, tmp_path):
     (row,) = study.runs.to_pylist()
     assert (row["result.objective"], row["result.score"]) == (name, value)
     assert study.curves[name].to_pylist() == run.metrics[name].to_pylist()
-    assert f"| final {name} |" in study.to_markdown()
+    assert f"| final {name} |" in study.to_markdown().replace("\\_", "_")
     shown = re.search(r">final (\w+)<\D*?(-?[\d.]+)( %)?", run.report().read_text())
     assert (shown[1], float(shown[2]) / (100 if shown[3] else 1)) == (name, pytest.approx(value, abs=1e-3))
     if task != "own":

@@ -36,6 +36,19 @@ fn crashed_nodes_and_supervisors_come_back() {
 }
 
 #[test]
+#[ignore = "gate: a real deployment"]
+fn a_stopped_run_is_not_called_finished_and_its_log_ends() {
+    let site = Site::new("");
+    site.expect(0, "deploy s.yml --local --out run --detach");
+    site.reach(BASE, "global", 0, 2);
+    let log = site.spawn("home", "deploy logs run -f");
+    site.expect(0, "deploy stop run");
+    let said = site.expect(0, "deploy status run");
+    assert!(said.lines().any(|line| line.starts_with("global") && line.contains("stopped")), "{said}");
+    log.exits(0);
+}
+
+#[test]
 fn restarts_slow_down_and_end_unless_the_node_makes_progress() {
     let delays = |commits: [u64; 5]| {
         let mut watch = Watch::new(Time::ZERO, Span::ZERO, false, 1).with_restarts(3);

@@ -27,8 +27,8 @@ tiers:
 network: {lan: {profile: lan-gige}, wan: {profile: wan-eu}}
 devices: {workers: pi-4b, servers: pc, heterogeneity: 'uniform(1, 2)'}
 ",
-        weight_digest: "fdd39b0e46fac15f0e981e61256cfa66",
-        trace_digest: "6f0e2606d1202c255f3d47f19ec646c6",
+        weight_digest: "6d2a551ced2f998fb716a5d047329a47",
+        trace_digest: "4eb95217d164a3d299aea6641c808fcd",
     },
     Case {
         name: "cnn",

@@ -87,14 +87,14 @@ pub fn line(record: &Record, hosts: &[HostState]) -> String {
         parts.extend(progress.loss.map(|value| format!("loss {value:.4}")));
         parts.extend(progress.staleness.map(|value| format!("staleness {value:.2}")));
     }
-    let mut counts = [0_usize; 5];
+    let mut counts = [0_usize; 6];
     for host in hosts.iter().zip(&record.hosts) {
         match (&host.0.status, &host.0.problem) {
             (Some(status), None) => status.nodes.iter().for_each(|node| counts[state(node)] += 1),
-            _ => counts[4] += host.1.nodes.len(),
+            _ => counts[5] += host.1.nodes.len(),
         }
     }
-    let words = ["starting", "running", "finished", "failed", "not responding"];
+    let words = ["starting", "running", "finished", "failed", "stopped", "not responding"];
     let counted = counts.iter().zip(words).filter(|(count, _)| **count > 0);
     let counted: Vec<String> = counted.map(|(count, word)| format!("{count} {word}")).collect();
     let nodes: usize = record.hosts.iter().map(|host| host.nodes.len()).sum();
@@ -164,14 +164,21 @@ fn names(mut all: impl Iterator<Item = String>) -> String {
 }
 
 const FAILED: usize = 3;
+const STOPPED: usize = 4;
 
-/// Starting, running, finished, failed.
+fn was_stopped(node: &NodeStatus) -> bool {
+    node.succeeded()
+        && node.progress.as_ref().is_some_and(|progress| matches!(progress.reason, Some(Reason::Interrupted)))
+}
+
+/// Starting, running, finished, failed, stopped.
 fn state(node: &NodeStatus) -> usize {
     let says = node.progress.as_ref().map_or(NodeState::Starting, |progress| progress.state);
     match (node.pid, says) {
         (Some(_), NodeState::Starting) => 0,
         (Some(_), _) => 1,
         (None, _) if node.ended.is_none() => 0,
+        (None, _) if was_stopped(node) => STOPPED,
         (None, _) if node.succeeded() => 2,
         (None, _) => FAILED,
     }
@@ -192,6 +199,7 @@ pub fn table(record: &Record, hosts: &[HostState]) -> String {
                         Some(reason) if !node.succeeded() => {
                             format!("{}: {reason}", node.ended.clone().unwrap_or_default())
                         }
+                        _ if was_stopped(node) => "stopped".to_owned(),
                         _ if node.succeeded() => "finished".to_owned(),
                         _ => node.ended.clone().unwrap_or_default(),
                     }

@@ -208,8 +208,17 @@ impl Pool {
         config: &AnsibleConfig,
     ) -> Result<Self, UserError> {
         let variables = sources::load(path, format)?;
-        let chosen = Inventory::outline(&variables).choose(group, limit)?;
-        Self::evaluate(variables, chosen, config)
+        let outline = Inventory::outline(&variables);
+        let chosen = outline.choose(group, limit)?;
+        let mut pool = Self::evaluate(variables, chosen.iter().copied(), config)?;
+        // A pattern that only excludes asks for no host.
+        if group.is_none() && limit.is_some_and(|limit| !limit.starts_with(['!', '&'])) {
+            let outside = outline.choose(Some("all"), limit)?.into_iter().find(|host| !chosen.contains(host));
+            pool.warnings.extend(outside.map(|host| {
+                format!("--limit also matches hosts outside the group `pool`, such as `{}`; `--group all` includes them", outline.hosts[host].name)
+            }));
+        }
+        Ok(pool)
     }
 
     fn evaluate(
