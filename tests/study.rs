@@ -181,7 +181,11 @@ fn a_run_is_that_of_sim() {
     let last: Vec<&str> = metrics.lines().last().unwrap().split(',').collect();
     let curves = tables(&dir.join("study"))["curves.csv"].clone();
     let curve = curves.lines().rfind(|line| line.starts_with("10,")).unwrap();
-    assert_eq!(curve, format!("10,{},", last[..7].join(",")), "no reward without an environment");
+    assert_eq!(
+        curve,
+        format!("10,{},,{}", last[..7].join(","), last[3]),
+        "no reward, and all bytes pass the root"
+    );
     assert_eq!((last[0], last[2]), ("60", cell("client_fits").as_str()));
     assert_eq!(last[3].parse::<u64>().unwrap(), {
         cell("bytes_up").parse::<u64>().unwrap() + cell("bytes_down").parse::<u64>().unwrap()

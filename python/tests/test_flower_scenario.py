@@ -219,12 +219,11 @@ def test_a_first_call_that_cannot_be_repeated_is_named(write):
     assert told.pop(hcddl.HcddlWarning).filename == __file__
 
 
-@pytest.mark.filterwarnings("ignore:the run has no objective")
 def test_the_server_draws_from_the_seed_of_its_import(write):
     write("np.random.seed(7)\nscores = lambda *_: MetricRecord({'num-examples': 1, 'draw': np.random.rand()})")
-    assert hcddl.simulate(SCENARIO).metrics["server.draw"].to_pylist() == pytest.approx(
-        np.random.RandomState(7).rand(4)
-    )
+    with pytest.warns(hcddl.HcddlWarning, match="the run has no objective"):
+        run = hcddl.simulate(SCENARIO)
+    assert run.metrics["server.draw"].to_pylist() == pytest.approx(np.random.RandomState(7).rand(4))
 
 
 def test_a_script_for_start_simulation_runs():

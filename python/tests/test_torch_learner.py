@@ -208,7 +208,7 @@ def test_a_loss_may_differentiate_and_grow_a_cache():
     module, rows = mlp(), PAIRS.tensors[0].tolist()
     module.cached = 2
     module.register_buffer("positions", torch.arange(2), persistent=False)
-    run = simulate(hcddl.torch.learner(module, rows, test=rows, loss=loss, collate_fn=torch.tensor))
+    run = simulate(hcddl.torch.learner(module, rows, test=rows, loss=loss, collate_fn=torch.tensor, reduction="mean"))
     assert run.loss < run.metrics["loss"][0].as_py() and "positions" not in run.weights
 
 

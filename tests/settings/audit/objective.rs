@@ -19,9 +19,9 @@ pub fn check(case: &Case<'_>, run: &SimulatedRun) -> Result<bool> {
     let Some(score) = stored["metrics"][name].as_f64() else { return Ok(false) };
     ensure!(stored["result"]["score"] == score);
     ensure!(stored["result"]["text"].to_string().contains(&format!(" {name} {}", text(score))));
-    // The invariant before this one leaves a study for some seeds.
+    // The invariant before this one leaves a study for some seeds. Its first run is this one.
     let table = fs::read_to_string(case.path("study/runs.csv")).unwrap_or_default();
-    for row in hcddl::files::columns::read(&table, ["result.objective", "result.score"]) {
+    if let Some(row) = hcddl::files::columns::read(&table, ["result.objective", "result.score"]).next() {
         ensure!(row == [name, &score.to_string()], "the study has {row:?}, the run {name} {score}");
     }
     let sets = case.sets.concat();

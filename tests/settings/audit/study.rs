@@ -44,6 +44,8 @@ pub fn check(case: &Case<'_>, run: &SimulatedRun) -> Result<bool> {
     }
     let more = [sets.clone(), vec![format!("seeds.init=[{init}, {}]", init + 1)]].concat();
     if let Ok(fresh) = digests(case, &more, "larger") {
+        // A study grows from the keys that were last written, also from those that only repeat a default.
+        digests(case, &sets, "study")?;
         ensure!(digests(case, &more, "study")? == fresh, "a study that has grown differs from a new one");
     }
     Ok(true)
