@@ -112,6 +112,7 @@ nav:
       - Changelog: project/CHANGELOG.md
       - Security policy: project/SECURITY.md
   - Measurements:
+      - benchmark.md
       - studies.md
       - published-results.md
       - fidelity.md

@@ -8,7 +8,7 @@ scenario:
   model: softmax
   partition: dirichlet(0.3)
   topology: {name: tree, workers: 16}
-  training: {max_time: 30s, target_accuracy: 0.92, batch_size: 16, local: {steps: 5}}
+  training: {max_time: 15s, target_accuracy: 0.9, batch_size: 16, local: {steps: 5}}
   devices: {workers: fixed(20ms), servers: pc, heterogeneity: "uniform(1, 2)"}
   # The WAN lies before the global server, so a flat method's clients cross it just as a tree's local servers do.
   injections: [{where: global, add: 25ms}]
@@ -46,4 +46,4 @@ axes:
     IID: {partition: iid}
   training.optimizer.learning_rate: [0.3, 1, 3]
 tuned: [training.optimizer.learning_rate]
-seeds: {repeats: 10, tuning: 3}
+seeds: {repeats: 10, tuning: 2}
