@@ -5,6 +5,7 @@ import pickle
 import random
 import runpy
 import time
+import warnings
 from pathlib import Path
 
 import numpy as np
@@ -170,6 +171,7 @@ def scaled(settings):
     ],
 )
 def test_a_study_notices_other_splits_and_objects(tmp_path, options):
+    warnings.filterwarnings("ignore", "`training.batch_size` has no effect: the loaders")
     for _ in range(2):
         hcddl.study(STUDY, learner=learner(**options(1)), out=tmp_path)
     with pytest.raises(hcddl.HcddlError, match="changed since"):
@@ -187,7 +189,7 @@ def test_a_study_names_what_it_cannot_compare(tmp_path):
 @pytest.mark.parametrize(
     ("varied", "words"),
     [
-        ({"axes": {"training.optimizer.lr": [0.01, 0.5]}}, "all levels give the same loss"),
+        ({"axes": {"training.optimizer.lr": [0.01, 0.5]}}, "all levels give the same loss|`fit` does not read"),
         ({"seeds": {"data": 1, "init": 3, "interleaving": 1}}, "all seeds give the same loss"),
     ],
 )

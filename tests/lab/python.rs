@@ -23,7 +23,8 @@ fn flower_clients_train_in_a_tree_and_their_files_stay() {
 }
 
 fn run(script: &str, arguments: &[&str]) {
-    let (lab, root) = (Lab::up(2), Path::new(env!("CARGO_MANIFEST_DIR")));
+    let (lab, root) =
+        (Lab::up(if script == "torch.sh" { 4 } else { 2 }), Path::new(env!("CARGO_MANIFEST_DIR")));
     let output = Command::new(root.join("tests/lab").join(script))
         .args([crate::python::interpreter(root), crate::python::module()])
         .args(arguments)
