@@ -13,7 +13,9 @@ import os
 import pickle
 import signal
 import sys
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
+from dataclasses import dataclass
+from functools import cached_property
 from pathlib import Path
 
 from . import _hcddl
@@ -27,14 +29,35 @@ _MANIFEST = "components.json"
 _LARGE = ("data", "models", "learners")
 
 
+@dataclass
+class _Deferred:
+    """A constructor that is loaded only if it is called, because loading may import PyTorch or what a host lacks."""
+
+    stored: bytes
+
+    @cached_property
+    def make(self) -> Callable[..., object]:
+        registered = _hcddl.components()
+        make: Callable[..., object] = pickle.loads(self.stored)
+        # As in `register`.
+        for component in registered:
+            _hcddl.register(*component)
+        return make
+
+    def __call__(self, /, **options: object) -> object:
+        return self.make(**options)
+
+
 def write_module(words: list[str], folder: Path) -> str:
     """Stores what scenarios with these words need, and returns the name of the module."""
     pickles, imports = [], []
     for component in _hcddl.components():
-        kind, name, make, *_ = component
+        kind, name, make, *description = component
         try:
-            if name in words or not (kind in _LARGE or is_shipped(make)):
+            if name in words:
                 pickles.append(by_value(component))
+            elif not (kind in _LARGE or is_shipped(make)):
+                pickles.append(pickle.dumps((kind, name, _Deferred(by_value(make)), *description)))
         except Exception as error:
             imports = os.environ.get("HCDDL_PYTHON", "").replace(",", " ").split()
             if name in words and not imports:

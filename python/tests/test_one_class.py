@@ -5,6 +5,7 @@ import os
 import random
 import runpy
 import subprocess
+import sys
 from pathlib import Path
 
 import numpy as np
@@ -152,9 +153,36 @@ class Collecting(hcddl.Rounds):
 @pytest.mark.parametrize("emulate", [False, True])
 def test_collected_jobs_replay(emulate, tmp_path):
     scenario = BASE | {"model": {"name": "mlp", "hidden": [512, 512]}, "training": {"rounds": 2}}
+    scenario["deploy"] = {"start_timeout": "5min"}
     assert hcddl.replay(
         hcddl.deploy(scenario, policy=Collecting, local=True, emulate=emulate, out=tmp_path / "r", check=True)
     )
+
+
+def test_nodes_load_only_the_components_that_they_use(tmp_path):
+    script = """
+import hcddl, importlib
+
+class OnlyHere:
+    def __reduce__(self):
+        return importlib.import_module, ("a_package_that_hosts_lack",)
+
+@hcddl.policy
+class Unused(hcddl.Rounds):
+    helper = OnlyHere()
+
+@hcddl.aggregator
+def first(updates, weights, model):
+    return updates[0]
+
+class Used(hcddl.Rounds):
+    fold = "first"
+
+scenario = {"topology": "flat(2)", "model": "softmax", "training": {"rounds": 2}}
+runs = hcddl.simulate(scenario, policy=Used), hcddl.deploy(scenario, policy=Used, local=True, out="run")
+assert runs[0].summary.weight_digest == runs[1].summary.weight_digest
+"""
+    subprocess.run([sys.executable, "-c", script], cwd=tmp_path, check=True)
 
 
 def test_a_local_server_passes_steps_on():
