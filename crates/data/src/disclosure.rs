@@ -104,19 +104,32 @@ pub trait Log: std::fmt::Debug + Send + Sync {
 #[derive(Clone, Debug, Default)]
 pub struct Gate {
     min_count: u64,
+    forbidden: Vec<Topic>,
     log: Option<Arc<dyn Log>>,
 }
 
 impl Gate {
     #[must_use]
     pub fn logged(log: Arc<dyn Log>) -> Self {
-        Self { min_count: 0, log: Some(log) }
+        Self { log: Some(log), ..Self::default() }
     }
 
     /// A floor can only rise, so that no scenario lowers a site's.
     #[must_use]
     pub fn at_least(&self, min_count: u64) -> Self {
-        Self { min_count: self.min_count.max(min_count), log: self.log.clone() }
+        Self { min_count: self.min_count.max(min_count), ..self.clone() }
+    }
+
+    /// Nothing about this topic passes, whatever its support.
+    #[must_use]
+    pub fn without(mut self, topic: Topic) -> Self {
+        self.forbidden.push(topic);
+        self
+    }
+
+    #[must_use]
+    pub fn forbids(&self, topic: Topic) -> bool {
+        self.forbidden.contains(&topic)
     }
 
     #[must_use]
@@ -135,20 +148,34 @@ impl Gate {
         subject: &str,
         statistics: impl IntoIterator<Item = Statistic<T>>,
     ) -> Released<C> {
-        let (passed, withheld): (Vec<_>, Vec<_>) = statistics
-            .into_iter()
-            .partition(|own| own.support.is_none_or(|support| support >= self.min_count));
+        self.release_adjusted(topic, subject, statistics, |_| {})
+    }
+
+    /// For the parts of a known total. `adjust` changes those that pass, so that the others do not follow by subtraction.
+    pub fn release_adjusted<T: Serialize, C: FromIterator<T>>(
+        &self,
+        topic: Topic,
+        subject: &str,
+        statistics: impl IntoIterator<Item = Statistic<T>>,
+        adjust: impl FnOnce(&mut Vec<T>),
+    ) -> Released<C> {
+        let (passed, withheld): (Vec<_>, Vec<_>) = statistics.into_iter().partition(|own| {
+            !self.forbids(topic) && own.support.is_none_or(|support| support >= self.min_count)
+        });
+        let least_support = passed.iter().filter_map(|own| own.support).min();
+        let mut passed = Vec::from_iter(passed.into_iter().map(|own| own.value));
+        adjust(&mut passed);
         let entry = Entry {
             topic,
             subject,
             released: passed.len(),
             withheld: withheld.len(),
-            least_support: passed.iter().filter_map(|own| own.support).min(),
-            values: &|| passed.iter().map(|own| serde_json::json!(own.value)).collect(),
+            least_support,
+            values: &|| serde_json::json!(passed),
         };
         let is_logged = entry.released + entry.withheld == 0
             || self.log.as_ref().is_none_or(|log| log.record(&entry).is_ok());
-        Released(passed.into_iter().filter(|_| is_logged).map(|own| own.value).collect())
+        Released(passed.into_iter().filter(|_| is_logged).collect())
     }
 
     /// For a message whose fields are fixed.

@@ -103,6 +103,16 @@ pub enum Legacy {
     DrawsByNode,
     /// A PyTorch learner reports a summed training loss per batch, and cuts the dataset of a random sampler down to its first draw.
     LossesPerBatch,
+    /// Sites agree on exact counts, from which a withheld one follows. A site's own rules never allow that.
+    ExactCounts,
+    /// The probabilities of a saved model include its class weights.
+    WeightedProbabilities,
+    /// A random split may take an owner's only row.
+    OwnersWithoutRows,
+    /// Any label of a text is a class, lists are classes, and answers that are marked as bad are learned.
+    UncheckedLabels,
+    /// A pretrained model's new class starts as far below the known ones as that of a built-in model.
+    DistantNewClasses,
 }
 
 impl Legacy {
@@ -144,6 +154,11 @@ impl Legacy {
             | Self::SeparateHeadlines
             | Self::DrawsByNode
             | Self::LossesPerBatch
+            | Self::ExactCounts
+            | Self::WeightedProbabilities
+            | Self::OwnersWithoutRows
+            | Self::UncheckedLabels
+            | Self::DistantNewClasses
             | Self::DeadlineTakesGradients
             | Self::TargetsCountCommits => Revision::FIFTH,
         }

@@ -15,6 +15,7 @@ pub use {
 };
 
 use crate::EvalPart;
+use hcddl_data::sites::Detail;
 use hcddl_domain::math;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -173,6 +174,16 @@ impl Tally {
     pub fn noise(&self) -> Option<[f64; 2]> {
         (self.variances != [0.0; 2])
             .then(|| self.variances.map(|variance| variance.sqrt() / self.count.max(1) as f64))
+    }
+
+    #[doc(hidden)]
+    #[must_use]
+    pub fn detail(&self) -> Detail {
+        match self.noise() {
+            Some(_) => Detail::Noisy,
+            None if self.confusion.is_empty() && self.histograms.is_empty() => Detail::Sums,
+            None => Detail::ByClass,
+        }
     }
 
     /// Adds the tally of other samples. Counts saturate, because they may come from another device.

@@ -26,6 +26,8 @@ const FAR: f64 = 10.0;
 pub(crate) enum Quoting {
     Cells,
     Nothing,
+    /// Not even the rows of rare categories, whose number is below a floor.
+    BelowFloor,
 }
 
 impl Quoting {
@@ -142,7 +144,9 @@ impl<'a> Encoder<'a> {
         for Column { feature, reader, unknown, without_site, padded, far, .. } in &self.columns {
             let name = quoted(&feature.name);
             warnings.extend(quoting.place(unknown).map(|place| {
-                format!("the column {name} has rare or unknown categories ({place}); they set no input")
+                let place =
+                    if quoting == Quoting::BelowFloor { String::new() } else { format!(" ({place})") };
+                format!("the column {name} has rare or unknown categories{place}; they set no input")
             }));
             warnings.extend(without_site.as_ref().and_then(Tally::rows).map(|rows| {
                 format!(

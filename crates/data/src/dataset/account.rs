@@ -159,6 +159,18 @@ impl Account {
         }
     }
 
+    /// As if the few records that were left out for one reason had never been found.
+    pub(crate) fn without_rare(mut self, is_rare: impl Fn(u64) -> bool) -> Self {
+        for (_, balance) in
+            self.balances.iter_mut().filter(|(unit, _)| !matches!(unit, Unit::Fields | Unit::Series))
+        {
+            let hidden: u64 =
+                balance.left_out.extract_if(.., |loss| is_rare(loss.count)).map(|loss| loss.count).sum();
+            balance.found = balance.found.saturating_sub(hidden);
+        }
+        self
+    }
+
     /// Enters what no stage has explained, and returns the warnings.
     pub(crate) fn close(&mut self) -> Vec<String> {
         let mut warnings = Vec::new();

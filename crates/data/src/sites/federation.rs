@@ -1,5 +1,6 @@
 //! What every process knows about all sites: the schema and each site's size, but no sample.
 
+use super::figures::without_figures;
 use super::{SiteSchema, at_site, refusal};
 use crate::dataset::account::Account;
 use crate::dataset::table::{Moments, Snapshot};
@@ -116,12 +117,15 @@ impl Description {
         let mut own = Self::private(name, data, gate);
         let digest = Statistic::new(data.fingerprint().to_string(), data.train.support());
         own.record.fingerprint = gate.release_one(Topic::Digest, "all samples", digest);
-        own.warnings =
-            gate.release(Topic::Warnings, "its files", data.notes.iter().cloned().map(Statistic::of_layout));
+        let warnings = data.notes.iter().map(|text| Statistic::of_layout(without_figures(text, gate)));
+        own.warnings = gate.release(Topic::Warnings, "its files", warnings);
+        let support = (gate.min_count() > 1).then(|| super::Support::of(data));
+        let is_rare =
+            |count| support.as_ref().is_some_and(|support| support.of_loss(count) < gate.min_count());
         own.account = gate.release(
             Topic::Sizes,
             "what is used and left out",
-            data.account().cloned().map(Statistic::of_layout),
+            data.account().map(|own| Statistic::of_layout(own.clone().without_rare(is_rare))),
         );
         let gate = gate.at_least(min_count);
         own.window_moments = gate.release(

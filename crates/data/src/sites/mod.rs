@@ -5,6 +5,7 @@
 //! same bits.
 
 mod federation;
+mod figures;
 mod layout;
 mod pool;
 mod reader;
@@ -15,7 +16,7 @@ pub use federation::{Description, Federation, SiteRecord};
 pub use layout::{assign, subfolders};
 pub use pool::pool;
 pub use reader::SiteReader;
-pub use support::Support;
+pub use support::{Detail, Support};
 
 use hcddl_domain::OptionError;
 use std::path::PathBuf;

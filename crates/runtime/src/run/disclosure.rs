@@ -2,6 +2,7 @@
 
 use hcddl_domain::work::{HalfMade, SliceMade};
 use hcddl_learn::disclosure::{Gate, Statistic, Topic};
+use hcddl_learn::sites::Detail;
 use hcddl_learn::sites::Support;
 use hcddl_learn::tally::Tally;
 use hcddl_learn::{Learner, Split};
@@ -21,15 +22,15 @@ impl SiteGate {
     }
 
     pub fn withholds_validation(&self) -> bool {
-        self.support.validation < self.gate.min_count()
+        self.support.of_scores(true, Detail::ByClass) < self.gate.min_count()
     }
 
     /// A tally that is withheld becomes empty.
     pub fn scores(&self, split: Split, tally: Tally) -> Tally {
         let (subject, support) = match split {
             _ if tally == Tally::default() => return tally,
-            Split::Validation => ("validation samples", self.support.validation),
-            _ => ("test samples", self.support.test),
+            Split::Validation => ("validation samples", self.support.of_scores(true, tally.detail())),
+            _ => ("test samples", self.support.of_scores(false, tally.detail())),
         };
         self.gate.release_one(Topic::Scores, subject, Statistic::new(tally, support)).unwrap_or_default()
     }
@@ -60,7 +61,8 @@ impl SiteGate {
         let statistic = Statistic::new(*loss, self.support.of_loss(samples));
         *loss = self.gate.release_one(Topic::Loss, "a training job", statistic).unwrap_or_else(|| {
             self.warned.call_once(|| {
-                tracing::warn!("the site's rule `min_count` withholds the loss of a job with {samples} samples; `train_loss` and policies that read losses go without it");
+                let rule = if self.gate.forbids(Topic::Loss) { "metrics" } else { "min_count" };
+                tracing::warn!("the site's rule `{rule}` withholds the loss of a job with {samples} samples; `train_loss` and policies that read losses go without it");
             });
             f32::NAN
         });

@@ -111,8 +111,8 @@ impl<'a> Merged<'a> {
         self.parts.iter().map(|(_, column)| column.missing).sum()
     }
 
-    pub fn withheld(&self) -> u64 {
-        self.parts.iter().map(|(_, column)| column.withheld).sum()
+    fn has_gaps(&self) -> bool {
+        self.parts.iter().any(|(_, column)| column.has_gaps || column.missing > 0)
     }
 
     /// Training rows of the sites at which the column has this content.
@@ -170,7 +170,9 @@ impl<'a> Merged<'a> {
             Kind::Categorical => self.levels().len(),
             _ => usize::from(moments.count > 0) + usize::from(moments.std() > 0.0),
         };
-        values == 0 || values == 1 && (is_log || self.missing() + self.withheld() == 0)
+        values == 0
+            || values == 1
+                && (is_log || !self.has_gaps() && self.parts.iter().all(|(_, column)| !column.has_rare))
     }
 
     pub fn feature(
@@ -231,7 +233,7 @@ impl<'a> Merged<'a> {
             mean,
             std: chosen.std.unwrap_or(feature.std),
             fill: chosen.fill.or((has_value && mean != centre).then_some(centre)),
-            indicator: chosen.indicator.unwrap_or(has_value && self.missing() > 0),
+            indicator: chosen.indicator.unwrap_or(has_value && self.has_gaps()),
             periods: chosen.periods.unwrap_or(feature.periods),
             categories,
             ..feature

@@ -54,7 +54,11 @@ impl TableData {
     }
 
     pub(crate) fn load_through(&self, schema: &TableSchema, gate: &Gate) -> Result<DataSet> {
-        self.load_quoting(schema, Quoting::Nothing, gate)
+        self.load_quoting(
+            schema,
+            if gate.min_count() > 1 { Quoting::BelowFloor } else { Quoting::Nothing },
+            gate,
+        )
     }
 
     pub(crate) fn load_quoting(

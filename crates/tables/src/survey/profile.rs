@@ -1,7 +1,8 @@
 //! Infers a column's type in one pass. Only quantiles need memory for each row.
 
-use super::quantiles;
-use super::summary::{ColumnSummary, Content, Moments};
+mod summary;
+
+use super::summary::Content;
 use super::values::Values;
 use crate::cell::date;
 use crate::cell::names::{has_word, is_identifier_name};
@@ -11,8 +12,9 @@ use crate::cell::vocabulary::{Counter, is_digits};
 use crate::cell::{Cell, Missing, boolean};
 use crate::options::TableOptions;
 use crate::schema::{CLASSES_MAX, Kind};
-use hcddl_data::disclosure::{Gate, Statistic, Topic};
+use hcddl_data::disclosure::Statistic;
 use hcddl_domain::behaviour::Legacy;
+use std::collections::BTreeSet;
 
 /// A column with more different texts is an identifier or free text.
 const TEXTS_COUNTED: usize = 10_000;
@@ -29,6 +31,11 @@ pub(crate) struct Profile {
     /// The scenario names the column, so it is not an identifier.
     is_kept: bool,
     missing: u64,
+    /// Those with a gap, if people are counted.
+    people_with_gaps: Option<BTreeSet<u64>>,
+    /// Labels that only held-out rows have, which are the last of the `texts`.
+    absent_labels: usize,
+    has_exact_counts: bool,
     numbers: Values,
     dates: Values,
     texts: Counter,
@@ -52,7 +59,20 @@ impl Profile {
             (!options.needs.behaviour.has(Legacy::InexactCells), options.agree.bins.map(|_| Vec::new()));
         let suffix = (options.is_log() && !options.is_lossy() && kind != Some(Kind::Categorical))
             .then(Suffix::default);
-        Self { notation, kind, is_kept, is_exact, suffix, all, ..Self::default() }
+        let has_exact_counts =
+            options.needs.behaviour.has(Legacy::ExactCounts) && !options.at_site.is_confined;
+        let people_with_gaps = options.counts_people().then(BTreeSet::new);
+        Self {
+            notation,
+            kind,
+            is_kept,
+            is_exact,
+            suffix,
+            all,
+            has_exact_counts,
+            people_with_gaps,
+            ..Self::default()
+        }
     }
 
     /// Forgets the rows, and reads them as this type next.
@@ -116,14 +136,14 @@ impl Profile {
         let is_categorical = self.kind == Some(Kind::Categorical);
         if !is_categorical && let Some(value) = cell.number(self.notation.decimal) {
             return if missing.has_number(value) {
-                self.missing += 1
+                self.add_gap(person)
             } else {
                 self.add_number(value, cell, person)
             };
         }
         let key = cell.key(&mut self.buffer);
         if missing.has_key(key) {
-            self.missing += 1;
+            self.add_gap(person);
         } else if !is_categorical && let Some(days) = cell.date(self.notation.day_first) {
             self.dates.add(days, person);
         } else {
@@ -135,13 +155,20 @@ impl Profile {
         }
     }
 
+    fn add_gap(&mut self, person: Option<u64>) {
+        self.missing += 1;
+        self.people_with_gaps.iter_mut().for_each(|people| people.extend(person));
+    }
+
     pub fn add_label(&mut self, label: &str, person: Option<u64>) {
         self.text_rows += 1;
         self.texts.add_of(label, person);
     }
 
     pub fn add_absent_labels(&mut self, labels: &Counter) {
+        let known = self.texts.len();
         self.text_rows += self.texts.add_absent(labels);
+        self.absent_labels = self.texts.len() - known;
     }
 
     /// Texts that do not merely mark a gap.
@@ -203,52 +230,5 @@ impl Profile {
             content if !self.is_kept && self.is_identifier(name, content, file_rows) => Content::Identifier,
             content => content,
         }
-    }
-
-    pub fn summary(&self, name: &str, gate: &Gate, file_rows: u64) -> ColumnSummary {
-        let content = self.content(name, file_rows);
-        let rows = self.missing + self.present();
-        let mut summary = ColumnSummary {
-            name: name.to_owned(),
-            content,
-            missing: self.missing,
-            is_prose: self.spaces >= 3 * self.present().max(1),
-            ..ColumnSummary::default()
-        };
-        let Content::Values(kind) = content else { return summary };
-        if matches!(kind, Kind::Categorical | Kind::Boolean) {
-            let texts = self
-                .texts
-                .supported()
-                .map(|(text, rows, support)| Statistic::new((text.clone(), rows), support));
-            let numbers = self.numbers.levels(|value| value.to_string());
-            let dates = self.dates.levels(|days| Cell::Date(days).to_string());
-            summary.levels = gate.release(Topic::Categories, name, texts.chain(numbers).chain(dates));
-            summary.withheld = self.present() - summary.levels.values().sum::<u64>();
-        }
-        if kind != Kind::Categorical {
-            let values = if kind == Kind::Date { &self.dates } else { &self.numbers };
-            let has_flags =
-                kind == Kind::Boolean || kind == Kind::Numeric && (!self.is_exact || values.are_bits());
-            let words =
-                self.texts.supported().filter(|(text, ..)| has_flags && !Missing::is_placeholder(text));
-            let flags: Vec<_> = words
-                .filter_map(|(text, rows, support)| Some((Moments::constant(boolean(text)?, rows), support)))
-                .collect();
-            summary.missing = rows - values.count - flags.iter().map(|(part, _)| part.count).sum::<u64>();
-            let flags = flags.into_iter().map(|(part, support)| Statistic::new(part, support));
-            let numbers = (values.count > 0).then(|| values.moments(gate.min_count()));
-            summary.moments = gate.release(Topic::Moments, name, flags.chain(numbers));
-            summary.is_measured = !values.are_bits();
-            let centroids = quantiles::centroids(
-                self.all.as_deref().unwrap_or_default(),
-                &self.people,
-                gate.min_count() as usize,
-            );
-            summary.centroids = gate.release(Topic::Quantiles, name, centroids);
-            summary.has_fractions = kind == Kind::Date && values.has_fractions;
-            summary.day_first = self.notation.day_first.filter(|_| kind == Kind::Date);
-        }
-        summary
     }
 }

@@ -38,11 +38,13 @@ pub struct Summary {
 pub struct ColumnSummary {
     pub name: String,
     pub content: Content,
+    /// 0 where the number of gaps is withheld.
     pub missing: u64,
+    pub has_gaps: bool,
     pub moments: Released<Moments>,
     pub levels: Released<BTreeMap<String, u64>>,
-    /// Rows whose category is too rare to be revealed.
-    pub withheld: u64,
+    /// Some category is too rare to be revealed. Its rows count towards the most frequent of the `levels`.
+    pub has_rare: bool,
     pub has_fractions: bool,
     pub day_first: Option<bool>,
     pub decimal: Option<Decimal>,
@@ -92,6 +94,16 @@ impl Moments {
         let (delta, share) = (other.mean - self.mean, other.count as f64 / count as f64);
         let squares = self.squares + other.squares + delta * delta * self.count as f64 * share;
         Self { count, mean: self.mean + delta * share, squares }
+    }
+
+    /// As of `count` values, and too coarse to tell how many of them differ if those are fewer than `floor`.
+    pub fn blurred(self, count: u64, floor: u64) -> Self {
+        let wanted = self.std() * (floor as f64 / count as f64).clamp(1.0 / 16.0, 1.0);
+        // A power of two, since the grid must not show the exact deviation either.
+        let grid = f64::from_bits(wanted.to_bits() & f64::INFINITY.to_bits());
+        let [mean, std] = [self.mean, self.std()]
+            .map(|exact| if grid > 0.0 { (exact / grid).round() * grid } else { exact });
+        Self { count, mean, squares: std * std * count as f64 }
     }
 
     pub fn std(self) -> f64 {

@@ -116,6 +116,14 @@ impl Values {
         })
     }
 
+    /// Whether rare values stand beside frequent ones, so that their number would follow from exact sums.
+    pub fn has_rare_levels(&self, min_count: u64) -> bool {
+        let is_rare = |&(value, rows): &(f64, u64)| {
+            self.people.as_ref().map_or(rows, |people| people.having(value)) < min_count
+        };
+        !self.are_many() && self.counts.iter().any(is_rare) && !self.counts.iter().all(is_rare)
+    }
+
     pub fn support(&self) -> u64 {
         self.people.as_ref().map_or(self.count, People::count)
     }

@@ -4,7 +4,7 @@ use super::{Device, Journal};
 use hcddl_domain::error::UserError;
 use hcddl_domain::{Choice, NodeId};
 use hcddl_learn::data::Abilities;
-use hcddl_learn::disclosure::Gate;
+use hcddl_learn::disclosure::{Gate, Topic};
 use hcddl_learn::limits::{Limits, Refusal};
 use hcddl_plan::measure::evaluation::{DETAILED, evaluates};
 use hcddl_plan::plan::{NoiseMode, Plan, Role, Settings};
@@ -123,9 +123,14 @@ impl Policy {
     }
 
     pub(in crate::deploy) fn limits_with(&self, gate: &Gate) -> Limits {
+        let gate = gate.at_least(self.min_count);
         Limits {
             columns: self.columns.clone(),
-            gate: gate.at_least(self.min_count),
+            gate: if self.metrics.as_ref().is_some_and(Vec::is_empty) {
+                gate.without(Topic::Loss)
+            } else {
+                gate
+            },
             group: self.group.clone(),
             allows_layout: self.allow_layout_options,
         }

@@ -7,6 +7,7 @@ use hcddl_domain::{NodeId, OptionError};
 use hcddl_learn::data::{DataSet, Request};
 use hcddl_learn::disclosure::{Entry, Gate, Log, Statistic, Topic};
 use hcddl_learn::limits::Refusal;
+use hcddl_learn::sites::Detail;
 use hcddl_learn::sites::{Site, SiteReader, Support, name_of};
 use hcddl_plan::measure::evaluation::{clients, evaluates};
 use hcddl_plan::plan::Plan;
@@ -86,11 +87,22 @@ fn scores(plan: &Plan, data: &DataSet, gate: &Gate) {
     let detailed =
         plan.evaluation.detailed.iter().copied().filter(|name| matches!(*name, "mae" | "r2") != has_classes);
     let metrics =
-        Vec::from_iter(["loss"].into_iter().chain(has_classes.then_some("accuracy")).chain(detailed))
+        Vec::from_iter(["loss"].into_iter().chain(has_classes.then_some("accuracy")).chain(detailed.clone()))
             .join(", ");
-    let noise = if plan.privacy().site_scores.multiplier().is_some() { "noisy" } else { "exact" };
-    let validation = data.validation.as_ref().map(|_| ("validation samples", support.validation));
-    for (subject, support) in [("test samples", support.test)].into_iter().chain(validation) {
+    let is_noisy = plan.privacy().site_scores.multiplier().is_some();
+    let noise = if is_noisy { "noisy" } else { "exact" };
+    let detail = |is_by_class| match is_by_class {
+        _ if is_noisy => Detail::Noisy,
+        true => Detail::ByClass,
+        false => Detail::Sums,
+    };
+    let has_threshold = plan.extension().selection.threshold.is_some();
+    let test = support.of_scores(false, detail(has_threshold || detailed.count() > 0));
+    let validation = data
+        .validation
+        .as_ref()
+        .map(|_| ("validation samples", support.of_scores(true, detail(has_threshold))));
+    for (subject, support) in [("test samples", test)].into_iter().chain(validation) {
         gate.release_one(
             Topic::Scores,
             subject,
@@ -116,6 +128,7 @@ fn updates(plan: &Plan, node: NodeId, inputs: &str, gate: &Gate) -> String {
     let noise = match plan.learning.rule.privacy.map(|privacy| privacy.epsilon) {
         Some(Some(epsilon)) => format!("with DP-SGD up to epsilon {epsilon}"),
         Some(None) => "with DP-SGD and no budget".to_owned(),
+        None if gate.forbids(Topic::Loss) => "without DP-SGD; without their losses".to_owned(),
         None => {
             format!("without DP-SGD; with the loss of each job that has a support of {}", gate.min_count())
         }

@@ -170,7 +170,7 @@ impl EvaluationSummary {
         for (text, names) in [
             ("the metrics leave out sites that did not answer", self.missing.clone()),
             (
-                "the metrics leave out sites that test fewer people than their rule `min_count`",
+                "the metrics leave out sites that test fewer people, in all or of one class, than their rule `min_count`",
                 self.withheld.clone(),
             ),
             ("the metrics leave out sites without test samples", with(0..1)),
