@@ -57,6 +57,8 @@ struct Column<'a> {
     unknown: Tally,
     /// The rows that name no site, if this is the site column. Training had none to learn from.
     without_site: Option<Tally>,
+    /// The input of each category that a row does not name.
+    absent: f32,
     padded: Tally,
     far: Tally,
     suffix: Suffix,
@@ -77,6 +79,7 @@ impl<'a> Encoder<'a> {
     pub fn new(schema: &'a TableSchema, file: &'a TableFile) -> Result<Self> {
         let column = |feature: &'a Feature| {
             let (at, encoding) = (file.require(&feature.name)?, schema.encoding(feature));
+            let is_site = schema.reading.site_column.as_ref() == Some(&feature.name);
             Ok(Column {
                 feature,
                 encoding,
@@ -92,8 +95,8 @@ impl<'a> Encoder<'a> {
                 },
                 buffer: String::new(),
                 unknown: Tally::default(),
-                without_site: (schema.reading.site_column.as_ref() == Some(&feature.name))
-                    .then(Tally::default),
+                without_site: is_site.then(Tally::default),
+                absent: if is_site && file.lacks_site { 1.0 / feature.categories.len() as f32 } else { 0.0 },
                 padded: Tally::default(),
                 far: Tally::default(),
                 suffix: Suffix::default(),
@@ -141,7 +144,7 @@ impl<'a> Encoder<'a> {
     pub fn finish(&self, quoting: Quoting) -> Result<Vec<String>> {
         self.check()?;
         let mut warnings = Vec::new();
-        for Column { feature, reader, unknown, without_site, padded, far, .. } in &self.columns {
+        for Column { feature, encoding, reader, unknown, without_site, padded, far, .. } in &self.columns {
             let name = quoted(&feature.name);
             warnings.extend(quoting.place(unknown).map(|place| {
                 let place =
@@ -149,6 +152,11 @@ impl<'a> Encoder<'a> {
                 format!("the column {name} has rare or unknown categories{place}; they set no input")
             }));
             warnings.extend(without_site.as_ref().and_then(Tally::rows).map(|rows| {
+                if self.file.lacks_site {
+                    let level = if encoding.embedded { "no site's own level" } else { "the mean level of all sites" };
+                    let sites = crate::error::listed(&feature.categories, 40);
+                    return format!("the rows name no site, so they get {level}; add a column {name}, or --site with one of {sites}");
+                }
                 format!(
                     "the column {name} names no site in {rows}; fill it in, or distrust these predictions"
                 )
@@ -185,7 +193,7 @@ impl Column<'_> {
             to.push(category.map_or(0.0, |at| (at + 1) as f32));
         } else {
             let start = to.len();
-            to.resize(start + categories.len(), 0.0);
+            to.resize(start + categories.len(), self.absent);
             category.into_iter().for_each(|at| to[start + at] = 1.0);
         }
         to.extend(self.feature.indicator.then_some(f32::from(is_missing)));

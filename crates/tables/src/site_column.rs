@@ -1,6 +1,6 @@
 //! The name of a site's folder as an input, with which each site can have its own level.
 
-use super::error::{Result, TableError, listed, quoted};
+use super::error::{Result, TableError, quoted};
 use super::options::{Format, TableOptions};
 use super::read::file::TableFile;
 use super::schema::TableSchema;
@@ -40,14 +40,9 @@ impl WithSiteColumn for TableSchema {
             .rev()
             .take(2)
             .find_map(|part| feature.categories.iter().find(|site| part == site.as_str()));
-        let Some(site) = self.reading.site.as_ref().or(in_path) else {
-            let hint = format!(
-                "add a column {}, or --site with one of {}",
-                quoted(&feature.name),
-                listed(&feature.categories, 40)
-            );
-            return Err(TableError::file(&file.path, "does not say which site its rows are from", hint));
-        };
-        Ok(file.with_constant(&feature.name, site, format))
+        let site = self.reading.site.as_ref().or(in_path);
+        let mut file = file.with_constant(&feature.name, site.map_or("", String::as_str), format);
+        file.lacks_site = site.is_none();
+        Ok(file)
     }
 }

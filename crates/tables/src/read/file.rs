@@ -31,6 +31,8 @@ pub(crate) struct TableFile {
     total_is_data: bool,
     /// The rows are to be predicted.
     pub is_input: bool,
+    /// Its site column was added without a value.
+    pub lacks_site: bool,
     is_log: bool,
     pub is_lossy: bool,
     has_names: bool,

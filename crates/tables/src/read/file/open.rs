@@ -111,6 +111,7 @@ impl TableFile {
             first_row: 1,
             total_is_data: true,
             is_input: format.is_input,
+            lacks_site: false,
             is_log: format.is_log,
             is_lossy: format.is_lossy,
             has_names: true,
