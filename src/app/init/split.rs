@@ -73,7 +73,7 @@ pub(super) fn recognise(
                 Dependence::Order => (
                     "ordered",
                     "true".to_owned(),
-                    "neighbouring rows are alike, as in a log".to_owned(),
+                    "the rows are sorted by a column of times".to_owned(),
                     "the last rows",
                 ),
             };

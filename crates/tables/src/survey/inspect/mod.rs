@@ -26,7 +26,7 @@ pub enum Dependence {
     Group(String),
     /// This column has the times of a log.
     Time(String),
-    /// The file is a log without such a column.
+    /// The file is sorted by such a column, which has gaps.
     Order,
 }
 
@@ -169,29 +169,6 @@ impl Sample {
             && self.differences(key, &pairs).iter().any(|difference| *difference < ALIKE)
     }
 
-    /// An ordinary column whose order explains why neighbours are alike. In a log, the next row is far closer than a later one.
-    fn sort_key(&self, rows: &[usize]) -> Option<&Column> {
-        let explains = |key: &&Column| {
-            // Where the key jumps or starts again, the output jumps as in a log.
-            let is_close =
-                |pair: &(usize, usize)| key.difference(&vec![*pair]).is_some_and(|gap| gap < ALIKE);
-            let [next, later] = [1, 4]
-                .map(|lag| self.output.difference(&apart(rows, lag).into_iter().filter(is_close).collect()));
-            next.zip(later).is_some_and(|(next, later)| next > 0.6 * later)
-        };
-        let is_ordinary = |column: &&Column| {
-            let is_counter = column.kind == Kind::Whole && column.distinct == rows.len();
-            let is_time = has_word(&column.name, &TIME_WORDS)
-                || has_word(&column.name, &["year", "month", "week", "day", "hour", "uptime"]);
-            column.distinct > 1
-                && column.kind != Kind::Date
-                && !is_counter
-                && !is_time
-                && !is_identifier_name(&column.name)
-        };
-        self.columns.iter().filter(is_ordinary).filter(|column| column.is_grouped(rows)).find(explains)
-    }
-
     /// Whether a row shares its output, and most of its measurements, with the next but not with later ones.
     fn has_replicates(&self, rows: &[usize]) -> bool {
         let [next, later] =
@@ -219,20 +196,15 @@ impl Sample {
             .filter(|column| self.is_time(column))
             .max_by_key(|column| (column.is_complete, column.distinct));
         let Some(time) = time else {
-            let continues =
-                self.columns.iter().any(|column| column.is_sorted && column.is_later_in_test == Some(true));
+            // Rows that were collected class by class, or sorted, look the same. Only the user can tell.
             let is_log = self.drifts(None, &rows) && !self.output.is_grouped(&rows);
-            if is_log
-                && !continues
-                && let Some(key) = self.sort_key(&rows)
-            {
-                warnings.extend((!self.has_test_file).then(|| format!("the rows are sorted by {}, and are split at random; if they are in time order, add --time COLUMN or --data-option ordered=true", quoted(&key.name))));
-                return None;
+            if is_log && !self.has_test_file {
+                warnings.push("neighbouring rows are alike, and are split at random; if they are in time order, the score is too high without --time COLUMN or --data-option ordered=true".to_owned());
             }
             if !is_log && !self.has_test_file && self.has_replicates(&rows) {
                 warnings.push("neighbouring rows are alike, as repeated measurements of one subject are, so the score of a random split may not hold; name a column of subjects with --group".to_owned());
             }
-            return (is_log && (continues || !self.has_test_file)).then_some(Dependence::Order);
+            return None;
         };
         let problem = if time.is_later_in_test == Some(false) {
             "the test file is not later"
