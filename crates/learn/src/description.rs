@@ -3,6 +3,7 @@
 use crate::data::DataSet;
 use crate::data::raw::Signature;
 use crate::model::Network;
+use hcddl_data::dataset::raw::Preprocessing;
 use hcddl_domain::behaviour::Behaviour;
 use hcddl_domain::{Choice, OptionError, Tables};
 use safetensors::SafeTensors;
@@ -26,6 +27,14 @@ pub struct Description {
 }
 
 impl Description {
+    /// `are_applied` says whether training follows the class weights.
+    pub(crate) fn correcting_weights(mut self, are_applied: bool) -> Self {
+        if let Preprocessing::Table(schema) = &mut self.signature.preprocessing {
+            schema.reading.corrects_weights = are_applied && !schema.class_weights.is_empty();
+        }
+        self
+    }
+
     pub(crate) fn of(
         network: &Network,
         model: &Choice,

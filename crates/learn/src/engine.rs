@@ -45,6 +45,7 @@ use crate::privacy::Noise;
 use crate::split::Sources;
 use hcddl_data::DataSource;
 use hcddl_domain::behaviour::Behaviour;
+use hcddl_domain::behaviour::Legacy;
 use hcddl_domain::operation::{Kind, Operation};
 use hcddl_domain::work::{Train, Trained};
 use hcddl_domain::{NodeId, OptionError, Seeds, Tables};
@@ -229,7 +230,10 @@ impl Engine {
         }
         network.class_weights =
             data.table_schema().map(|schema| schema.class_weights().to_vec()).unwrap_or_default();
-        let description = Description::of(&network, &written, &dataset.choice, behaviour, &data, tables);
+        let is_weighted =
+            plan.split.is_none() && !plan.overlap && !behaviour.has(Legacy::WeightedProbabilities);
+        let description = Description::of(&network, &written, &dataset.choice, behaviour, &data, tables)
+            .map(|own| own.correcting_weights(is_weighted));
         let is_undescribed = plan
             .init_from
             .as_deref()

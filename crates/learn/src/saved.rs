@@ -79,6 +79,18 @@ impl SavedModel {
         self.network.loss().wants_classes()
     }
 
+    /// The factor by which training has raised the odds of a class. Probabilities are free of it, and decisions keep it.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn class_weight(&self, class: usize) -> f64 {
+        match &self.signature.preprocessing {
+            Preprocessing::Table(schema) if schema.reading.corrects_weights => {
+                schema.class_weights.get(class).copied().map_or(1.0, f64::from)
+            }
+            _ => 1.0,
+        }
+    }
+
     /// A column for each output: probabilities of a class, or a target in the user's units. Stops early unless `go_on`.
     #[must_use]
     pub fn predict(&self, samples: &Samples, go_on: impl Fn() -> bool) -> Vec<Vec<f64>> {
@@ -111,7 +123,10 @@ impl SavedModel {
         }
         // The softmax is right for log-probabilities as well as for logits.
         let largest = values.clone().fold(f64::NEG_INFINITY, f64::max);
-        let odds: Vec<f64> = values.map(|value| math::exp(value - largest)).collect();
+        let odds: Vec<f64> = values
+            .enumerate()
+            .map(|(class, value)| math::exp(value - largest) / self.class_weight(class))
+            .collect();
         let sum: f64 = odds.iter().sum();
         odds.into_iter().map(|odds| odds / sum).collect()
     }

@@ -106,15 +106,10 @@ impl Recipe {
             recipe.dataset.extend(schema.notation_options());
             recipe.help_rare_classes(data, false);
             recipe.dataset.retain(|(key, _)| *key != "class_weights");
-            recipe.dataset.extend(class_weights(data).map(|weights| {
-                (
-                    "class_weights",
-                    noted(
-                        weights,
-                        "these classes are found more often, and their probabilities are too high",
-                    ),
-                )
-            }));
+            recipe.dataset.extend(
+                class_weights(data)
+                    .map(|weights| ("class_weights", noted(weights, "these classes are found more often"))),
+            );
             recipe.dataset.push((
                 "drafted_from_data",
                 noted(true, "remove it once the weights and the schema come from public knowledge"),

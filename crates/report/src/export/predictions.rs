@@ -47,12 +47,16 @@ impl Predictions {
         if model.is_classifier() {
             // The first of equal classes wins, as in evaluation.
             let best = |row: usize| {
+                let weighted = |class: usize| outputs[class][row] * model.class_weight(class);
                 if let Some(threshold) = model.threshold {
-                    return usize::from(outputs[1][row] >= threshold);
+                    return usize::from(weighted(1) >= threshold * (weighted(0) + weighted(1)));
                 }
-                (1..outputs.len()).fold(0, |best, class| {
-                    if outputs[class][row] > outputs[best][row] { class } else { best }
-                })
+                (1..outputs.len()).fold(
+                    0,
+                    |best, class| {
+                        if weighted(class) > weighted(best) { class } else { best }
+                    },
+                )
             };
             let classes: Vec<usize> = (0..outputs[0].len()).map(best).collect();
             let correct = classes

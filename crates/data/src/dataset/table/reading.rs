@@ -76,6 +76,9 @@ pub struct Reading {
     /// False in the models of 0.3.0; see [`Legacy::LossyReaders`].
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub is_complete: bool,
+    /// Probabilities are divided by the class weights. False in the models of 0.4.0, and where the weights had no effect.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub corrects_weights: bool,
     /// The skipped columns of a log, which tell no series apart.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub merged_tags: Vec<String>,

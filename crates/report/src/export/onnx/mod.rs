@@ -100,6 +100,11 @@ fn outputs(graph: &mut Graph, model: &SavedModel, mut y: Value) {
         let decided = shift.map_or(y, |shift| graph.with_floats("Add", y, &[shift, 0.0]));
         let best = graph.op_with("ArgMax", &[decided], vec![int("axis", -1), int("keepdims", 0)]);
         let classes = graph.texts(model.signature.output_names());
+        let corrections =
+            Vec::from_iter((0..width).map(|class| -hcddl_domain::math::ln(model.class_weight(class)) as f32));
+        if corrections.iter().any(|correction| *correction != 0.0) {
+            y = graph.with_floats("Add", y, &corrections);
+        }
         let (prediction, probabilities) = (graph.op("Gather", &[classes, best]), graph.op("Softmax", &[y]));
         graph.output("prediction", prediction, Element::Text, (&free, &[]));
         graph.output("probabilities", probabilities, Element::Float, (&free, &[width]));

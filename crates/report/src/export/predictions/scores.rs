@@ -113,9 +113,10 @@ impl Scoring {
                     self.tally.merge(&EvalPart { loss_sum: 0.0, correct: 0.0, count: 1 }.into());
                 }
                 (_, _, Some(label)) if model.is_classifier() => {
-                    let logits = Vec::from_iter(
-                        all.numbers.iter().map(|(_, column)| math::ln(column[row].max(1e-300)) as f32),
-                    );
+                    let logits =
+                        Vec::from_iter(all.numbers.iter().enumerate().map(|(class, (_, column))| {
+                            math::ln(column[row].max(1e-300) * model.class_weight(class)) as f32
+                        }));
                     self.tally.add_logits(wanted, &logits, label);
                     let best = (0..logits.len())
                         .fold(0, |best, class| if logits[class] > logits[best] { class } else { best });
