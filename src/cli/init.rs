@@ -53,6 +53,9 @@ pub struct InitArgs {
     /// The column that names each row's site; each site becomes a client
     #[arg(long, value_name = "COLUMN")]
     site: Option<String>,
+    /// Each subfolder or table in the folder, or each sheet of the workbook, is a site
+    #[arg(long, conflicts_with_all = ["site", "test", "example"])]
+    sites: bool,
     /// A table of test rows [default: a fifth of the rows]
     #[arg(long, value_name = "FILE")]
     test: Option<PathBuf>,
@@ -78,6 +81,7 @@ pub fn execute(args: InitArgs, registry: &Registry) -> anyhow::Result<Ending> {
         time,
         group,
         site,
+        sites,
         forecast,
         horizon,
         anomalies,
@@ -104,6 +108,7 @@ pub fn execute(args: InitArgs, registry: &Registry) -> anyhow::Result<Ending> {
         time,
         group,
         site,
+        sites,
         forecast,
         horizon,
         anomalies,

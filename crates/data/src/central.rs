@@ -13,6 +13,7 @@ use super::partition::{PartitionOptions, Partitioner, independent};
 use super::protection::{Protection, depends_on_others};
 use super::shape::{DataShape, Input, Output};
 use super::source::Partitioned;
+use hcddl_domain::behaviour::Legacy;
 use hcddl_domain::{Choice, OptionError, Stream, Tables, math};
 use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZeroUsize;
@@ -115,7 +116,10 @@ pub(crate) fn split_options(
     if let Some(protection) = request.protection {
         check_protection(protection, &request.choice)?;
     }
-    Ok((Request { choice, ..request.clone() }, DataOptions { protection: request.protection, ..options }))
+    Ok((
+        Request { choice, ..request.clone() },
+        DataOptions { protection: request.protection, behaviour: request.needs.behaviour, ..options },
+    ))
 }
 
 fn check_protection(protection: Protection, data: &Choice) -> Result<(), OptionError> {
@@ -152,7 +156,7 @@ pub(crate) fn apply_options(options: &DataOptions, data: &mut DataSet, seed: u64
     // Validation windows place the interval of a forecast and the threshold of an alarm.
     let is_calibrated = data.train.windows.is_some() && data.train.classes().is_none();
     if let Some(share) = options.validation.or(is_calibrated.then_some(0.15)) {
-        validation(share, data, seed, options.is_site && options.protection.is_none())?;
+        validation(share, data, seed, options)?;
         data.note_remaining(data.sample_count(), "overlapping a validation window");
     }
     data.test.assign_blocks();
@@ -284,7 +288,8 @@ fn share_of(key: &str, share: f64) -> Result<f64, OptionError> {
 }
 
 /// Moves a share of the training samples into a validation set; both keep their order.
-fn validation(share: f64, data: &mut DataSet, seed: u64, is_optional: bool) -> Result<(), OptionError> {
+fn validation(share: f64, data: &mut DataSet, seed: u64, options: &DataOptions) -> Result<(), OptionError> {
+    let is_optional = options.is_site && options.protection.is_none();
     let key = "validation";
     let (share, len) = (share_of(key, share)?, data.train.len());
     if data.validation.is_some() {
@@ -298,7 +303,14 @@ fn validation(share: f64, data: &mut DataSet, seed: u64, is_optional: bool) -> R
         return Err(OptionError::new(key, message, "a larger fraction, or more data"));
     }
     let units = data.train.hold_out(&data.train.indexes(), share, seed, key);
-    let (held, kept) = units.unwrap_or_else(|| held_out(len, count, Stream::new(seed, key, 0, 0)));
+    let (held, kept) = units.unwrap_or_else(|| {
+        let drawn = held_out(len, count, Stream::new(seed, key, 0, 0));
+        if options.behaviour.has(Legacy::OwnersWithoutRows) {
+            drawn
+        } else {
+            data.train.keeping_owners(drawn)
+        }
+    });
     if held.is_empty() && is_optional {
         return Ok(());
     }

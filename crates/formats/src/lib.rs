@@ -31,5 +31,6 @@ const READERS: Readers = Readers {
 inventory::submit!(READERS);
 inventory::submit!(hcddl_tables::formats::Readers {
     parquet: |path, has_inexact_cells| Ok(Box::new(parquet::Parquet::open(path, has_inexact_cells)?)),
+    sheets: workbook::sheets,
     workbook: |path, sheet, columns| Ok(Box::new(workbook::Sheet::open(path, sheet, columns)?)),
 });

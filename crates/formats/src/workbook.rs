@@ -19,11 +19,7 @@ impl Sheet {
     /// The `chosen` sheet, else the first with a `wanted` column, else the first that is not empty.
     pub fn open(path: &Path, chosen: Option<&str>, wanted: &[&str]) -> Result<Self> {
         let bytes = head(path, unpacked(path)?, u64::MAX)?;
-        ensure_memory(path, &bytes)?;
-        let mut book = calamine::open_workbook_auto_from_rs(Cursor::new(&bytes[..])).map_err(|_| {
-            let message = "is a ZIP archive, or a workbook that is damaged or has a password";
-            TableError::file(path, message, "unpack it, or save it again without a password")
-        })?;
+        let mut book = open(path, &bytes)?;
         let names = book.sheet_names();
         let mut found = None;
         for name in names.iter().filter(|name| chosen.is_none_or(|chosen| chosen == *name)) {
@@ -49,6 +45,22 @@ impl Sheet {
             )
         })
     }
+}
+
+fn open<'a>(path: &Path, bytes: &'a [u8]) -> Result<calamine::Sheets<Cursor<&'a [u8]>>> {
+    ensure_memory(path, bytes)?;
+    calamine::open_workbook_auto_from_rs(Cursor::new(bytes)).map_err(|_| {
+        let message = "is a ZIP archive, or a workbook that is damaged or has a password";
+        TableError::file(path, message, "unpack it, or save it again without a password")
+    })
+}
+
+pub(super) fn sheets(path: &Path) -> Result<Vec<String>> {
+    let bytes = head(path, unpacked(path)?, u64::MAX)?;
+    let mut book = open(path, &bytes)?;
+    let mut names = book.sheet_names();
+    names.retain(|name| !book.worksheet_range(name).is_ok_and(|cells| cells.is_empty()));
+    Ok(names)
 }
 
 /// A parsed cell takes at least as much memory as its XML.

@@ -309,7 +309,8 @@ impl Agree for Agreement {
         if self.schema.classes.is_empty() {
             self.schema.classes =
                 options.needs.classes(levels.iter().map(|level| level.spellings[0].clone()).collect());
-            self.warnings.extend(column.other_spellings());
+            self.warnings
+                .extend(column.other_spellings("if sites name one class differently, map it with `relabel`"));
             if self.schema.classes.len() < 2 {
                 let rows = if min_count > 1 {
                     format!(" with {min_count} or more {} at a site (`min_count`)", options.counted())
@@ -365,6 +366,12 @@ impl Agree for Agreement {
         self.warnings.extend(
             column.other_units().filter(|_| feature.kind == Kind::Numeric && !options.scales_sites()),
         );
+        if feature.kind == Kind::Categorical && column.parts.iter().any(|(_, own)| own.levels.len() > 1) {
+            self.warnings
+                .extend(column.other_spellings(
+                    "if sites code one category differently, write it alike in their files",
+                ));
+        }
         if options.is_log() {
             return Ok(self.add_channel(feature, options));
         }

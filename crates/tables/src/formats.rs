@@ -16,6 +16,8 @@ pub struct Readers {
     /// Runs and models of 0.2.0 read durations as ticks, and round long integers.
     pub parquet: fn(&Path, has_inexact_cells: bool) -> Opened,
     pub workbook: fn(&Path, sheet: Option<&str>, columns: &[&str]) -> Opened,
+    /// Those with data.
+    pub sheets: fn(&Path) -> Result<Vec<String>>,
 }
 
 inventory::collect!(Readers);

@@ -63,6 +63,7 @@ inventory::submit!(TableReader {
     dataset: DECLARATION,
     readable_as,
     names_tables: |path| (path.is_dir() || split_pattern(path).is_some()) && expand(path).is_ok(),
+    tables_in: at_sites::tables_in,
     encode_in_parts: |schema, path, rows, visit| schema.encode_in_parts(path, rows, visit),
     encode_stream: |schema, name, input, visit| schema.encode_stream(name, input, visit),
 });

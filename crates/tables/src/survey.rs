@@ -109,15 +109,16 @@ impl TableData {
         }
         let mut train = Part::training(options)?;
         let mut profiles = train.profiles(options);
-        let holdout = Holdout::of(&mut train, options, seed)?;
+        let mut holdout = Holdout::of(&mut train, options, seed)?;
         train.survey(options, holdout.clone(), &mut profiles)?;
+        let has_spared = holdout.spare_owners(&train, options);
         let names = train.file.header.names.iter().enumerate();
         let kinds: Vec<_> = profiles
             .iter()
             .zip(names)
             .map(|(profile, (at, name))| profile.as_ref()?.misread_kind(name, train.time == Some(at)))
             .collect();
-        if kinds.iter().any(Option::is_some) {
+        if has_spared || kinds.iter().any(Option::is_some) {
             for (profile, kind) in profiles.iter_mut().zip(kinds) {
                 profile.iter_mut().for_each(|profile| profile.restart(kind, options));
             }
@@ -403,6 +404,8 @@ impl Part {
             units.extend(unit);
             if let Some(Ok(time)) = time {
                 times.push(time);
+            }
+            if class.is_some() {
                 owners.extend(self.owner.map(|at| owner_names.add(record.cell(at).key(&mut buffer)) as u32));
             }
             let split =

@@ -3,9 +3,10 @@
 use super::InitOptions;
 use super::pretrained::{self, Text};
 use crate::app::Usage;
+use hcddl_documents::Outline;
 use hcddl_documents::{field_names, has_no_records};
 use hcddl_learn::data::folders::class_counts;
-use hcddl_learn::sites::subfolders;
+use hcddl_learn::sites::{sites_in, subfolders};
 use hcddl_tables::{expand, files_in, is_partition, split_pattern, tables_besides};
 use std::path::{Path, PathBuf};
 
@@ -40,6 +41,9 @@ impl Layout {
             || options.anomalies
             || !options.forecast.is_empty();
         let kind = match (path.is_dir(), test) {
+            _ if options.sites && has_output => {
+                Kind::TableSites(sites_in(&path).map_err(|error| Usage(format!("--sites: {error}")))?.len())
+            }
             (false, test) => Kind::Table { train: path.clone(), test },
             (true, test) if is_one_table(&path, options) => Kind::Table { train: path.clone(), test },
             (true, None) if names_files_of_sites(&path, options) => {
@@ -52,6 +56,14 @@ impl Layout {
             (true, Some(_)) => return Err(Usage("--test needs a file as --data, not a folder".to_owned())),
         };
         let (layout, given) = (Self { path, kind }, given.display());
+        if options.sites
+            && (has_output || layout.has_images())
+            && layout.sites().is_none_or(|count| count < 2)
+        {
+            return Err(Usage(format!(
+                "--sites: `{given}` has fewer than two; give each a subfolder, a table or a sheet, or name their column with --site"
+            )));
+        }
         if layout.has_images() && options.has_table_options() {
             return Err(Usage(format!(
                 "`{given}` holds images, whose folders are their labels; remove --label, --target and the other options about columns"
@@ -88,6 +100,7 @@ impl Layout {
         let below = subfolders(&self.path).ok().filter(|_| chosen("train=").is_none())?;
         let pairs = match &self.kind {
             Kind::Table { train, test } => vec![(train.clone(), test.clone())],
+            Kind::TableSites(_) if below.is_empty() => return None,
             Kind::TableSites(_) => below.values().filter_map(|site| files_in(site).ok()).collect(),
             Kind::Text(_) | Kind::Images | Kind::ImageSites(_) => return None,
         };
@@ -104,6 +117,29 @@ impl Layout {
         (!shown.is_empty()).then(|| {
             format!("these tables are not read: {}{more}; to train on their rows, merge them into a training file", shown.join(", "))
         })
+    }
+
+    /// Says what became of files or sheets that may be sites.
+    pub fn pooling(&self, options: &InitOptions) -> Option<String> {
+        let (Kind::Table { train, .. }
+        | Kind::Text(Text {
+            files: Some((train, _)),
+            outline: Outline::Chats | Outline::Texts(_) | Outline::Pairs(_),
+            ..
+        })) = &self.kind
+        else {
+            return None;
+        };
+        if options.site.is_some() || options.is_log() || options.has_data_option("sheet") {
+            return None;
+        }
+        if train.is_file() {
+            let count = sites_in(train).ok()?.len();
+            return (count > 1)
+                .then(|| format!("one of {count} sheets is read; if each is a site, add --sites"));
+        }
+        let count = expand(train).ok()?.len();
+        (count > 1).then(|| format!("the {count} files are pooled, and dealt to the clients at random; if each is a site, name their folder and add --sites"))
     }
 
     pub fn has_images(&self) -> bool {
@@ -172,6 +208,6 @@ fn of_folder(folder: &Path, has_output: bool) -> Result<Kind, Usage> {
     kind.ok_or_else(|| {
         let of_site = below.values().filter(|site| expand(site).is_ok() && expand(folder).is_err()).find_map(|site| files_in(site).err());
         let cause = of_site.or(own.err()).filter(|_| has_output).map_or_else(|| format!("`{}` has no images in class folders", folder.display()), |error| error.to_string());
-        Usage(format!("{cause}; --data takes a table with --label, a folder with a subfolder of images per class, or a folder with a subfolder per site"))
+        Usage(format!("{cause}; --data takes a table with --label, a folder with a subfolder of images per class, a folder with a subfolder per site, or with --sites a folder with a table per site"))
     })
 }

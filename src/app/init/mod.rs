@@ -49,6 +49,8 @@ pub struct InitOptions {
     pub group: Option<String>,
     /// A table's column that names each row's site. Each site becomes a client.
     pub site: Option<String>,
+    /// Each subfolder or table in `data`, or each of its sheets, is a site. Default: only subfolders are.
+    pub sites: bool,
     /// A log's columns to predict one `horizon` ahead.
     pub forecast: Vec<String>,
     /// A time such as `30min`, or a number of steps.
@@ -89,6 +91,7 @@ pub fn init(cx: &Context<'_>, options: &InitOptions) -> Result<String, Error> {
         let text = match &options.data {
             Some(data) => for_data(cx, data, options)?,
             None if options.model.is_some()
+                || options.sites
                 || options.has_table_options()
                 || !options.data_options.is_empty() =>
             {
@@ -148,6 +151,7 @@ fn for_data(cx: &Context<'_>, data: &Path, options: &InitOptions) -> anyhow::Res
     let layout = Layout::of(data, options)?;
     options.epsilon.iter().try_for_each(|epsilon| private::check(*epsilon, &layout, options))?;
     layout.unread_tables(options).inspect(|warning| cx.warn(warning));
+    layout.pooling(options).inspect(|text| cx.note("sites", text));
     if layout.sites().is_some() && options.site.is_some() {
         return Err(
             Usage(format!("`{}` has a folder for each site already; remove --site", data.display())).into()
@@ -185,6 +189,14 @@ fn for_data(cx: &Context<'_>, data: &Path, options: &InitOptions) -> anyhow::Res
             recipe.add_baselines(options);
         }
         recipe.dataset.splice(..0, found);
+        // Validation may take all groups of a small site.
+        if owners.is_some()
+            && layout.sites().is_none()
+            && recipe.dataset.iter().any(|(key, _)| *key == "validation")
+        {
+            let data = load(&recipe)?.holdings().map_err(without_place)?.data;
+            recipe.clients = count_owners(&data).unwrap_or(recipe.clients);
+        }
         Ok(template::scenario(&layout, options, file.parent(), &recipe, owners.is_some())?)
     };
     let found = if layout.has_images() {
@@ -217,7 +229,7 @@ fn for_data(cx: &Context<'_>, data: &Path, options: &InitOptions) -> anyhow::Res
     let is_log =
         ["time", "ordered"].into_iter().any(|key| session.plan.learning.data.options.contains_key(key));
     let data = session.holdings().map_err(without_place)?.data;
-    let owners = data.train.owners().map(|owners| owners.of.iter().collect::<BTreeSet<_>>().len());
+    let owners = count_owners(&data);
     if let Some(epsilon) = options.epsilon {
         let clients = layout.sites().or(owners).unwrap_or(2);
         let recipe =
@@ -260,6 +272,10 @@ fn for_data(cx: &Context<'_>, data: &Path, options: &InitOptions) -> anyhow::Res
     };
     cx.check_cancelled()?;
     finish(recipe, found, owners)
+}
+
+fn count_owners(data: &hcddl_learn::data::DataSet) -> Option<usize> {
+    data.train.owners().map(|owners| owners.of.iter().collect::<BTreeSet<_>>().len())
 }
 
 /// The option that keeps the detail of 16-bit images.

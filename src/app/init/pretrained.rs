@@ -8,7 +8,7 @@ use crate::app::Usage;
 use hcddl_documents::{self as documents, Outline};
 use hcddl_domain::{Choice, Tables};
 use hcddl_learn::data::folders::class_counts;
-use hcddl_learn::sites::subfolders;
+use hcddl_learn::sites::{sites_in, subfolders};
 use std::path::{Path, PathBuf};
 
 const LANGUAGE_MODEL: &str = "HuggingFaceTB/SmolLM2-135M-Instruct";
@@ -35,7 +35,8 @@ pub(super) fn recognise(path: &Path, test: Option<&PathBuf>, options: &InitOptio
         || options.time.is_some()
         || options.site.is_some()
         || written("words=").is_some();
-    let below = subfolders(path).unwrap_or_default();
+    let below =
+        if options.sites && path.is_dir() { sites_in(path) } else { subfolders(path) }.unwrap_or_default();
     if is_table
         || below.values().map(PathBuf::as_path).chain([path]).any(|folder| class_counts(folder).is_ok())
     {
@@ -65,7 +66,7 @@ pub(super) fn recognise(path: &Path, test: Option<&PathBuf>, options: &InitOptio
         return Some(Text { outline, files: None, sites: below.into_values().collect() });
     }
     Some(Text {
-        outline: outline(train)?,
+        outline: outline(train).filter(|_| !options.sites)?,
         files: Some((train.to_owned(), test.or(below.get("test")).cloned())),
         sites: Vec::new(),
     })

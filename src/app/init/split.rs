@@ -7,25 +7,19 @@ use super::template::scalar;
 use crate::app::Context;
 use crate::app::session::Session;
 use hcddl_learn::data::readers::{listed, quoted};
-use hcddl_learn::sites::subfolders;
+use hcddl_learn::sites::sites_in;
 use hcddl_tables::inspect::{Dependence, Findings, inspect};
-use hcddl_tables::{TableOptions, expand, files_in};
+use hcddl_tables::{TableOptions, expand};
 
 /// The table, or those of the sites. Loading the data reports what cannot be read here.
 pub(super) fn tables(layout: &Layout, draft: &Session<'_>) -> Vec<TableOptions> {
     let Ok(options) = TableOptions::from_choice(&draft.plan.learning.data) else { return Vec::new() };
     let Kind::TableSites(_) = layout.kind else { return vec![options] };
-    let of_site = |site: std::path::PathBuf| {
-        let (train, test) = if options.train.as_os_str().is_empty() {
-            files_in(&site).ok()?
-        } else {
-            (site.join(&options.train), None)
-        };
-        let mut own = options.clone();
-        (own.train, own.test) = (train, options.test.as_ref().map(|test| site.join(test)).or(test));
-        Some(own)
-    };
-    subfolders(&layout.path).unwrap_or_default().into_values().filter_map(of_site).collect()
+    sites_in(&layout.path)
+        .unwrap_or_default()
+        .values()
+        .filter_map(|site| options.of_site(site).ok())
+        .collect()
 }
 
 /// Of the largest table.

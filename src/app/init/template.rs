@@ -30,7 +30,7 @@ pub(super) fn scenario(
     };
     let division = match layout.sites() {
         Some(_) => format!(
-            "# Each client has one subfolder.\nsites: {}\n\
+            "# Each client has one site's data.\nsites: {}\n\
              # A deployed client reads the folder `hcddl_data` of the inventory on its own host.\ndeploy:\n  data: local{members}",
             path(&layout.path, base)
         ),
@@ -79,7 +79,7 @@ evaluation:
 
 /// The sites' folders, if devices can have their names.
 fn members(layout: &Layout) -> Option<String> {
-    let folders = hcddl_learn::sites::subfolders(&layout.path).ok()?;
+    let folders = hcddl_learn::sites::sites_in(&layout.path).ok()?;
     let are_members =
         layout.sites() == Some(folders.len()) && folders.keys().all(|name| hcddl_domain::name::is_name(name));
     are_members.then(|| Vec::from_iter(folders.keys().map(|name| scalar(name))).join(", "))

@@ -27,7 +27,7 @@ impl<'a> Session<'a> {
             record.as_ref().is_some_and(|own| own.federation.has_late_sites());
         let Some(sites) = &mut self.plan.learning.sites else { return Ok(self) };
         sites.recorded = record.map(|record| Arc::new(record.federation));
-        if copy.is_some() && (is_deployed || !sites.dir.as_deref().is_some_and(Path::is_dir)) {
+        if copy.is_some() && (is_deployed || !sites.dir.as_deref().is_some_and(Path::exists)) {
             sites.dir = copy.and_then(|copy| std::path::absolute(copy).ok());
             self.written.file.sites.clone_from(&sites.dir);
         }

@@ -108,8 +108,9 @@ pub fn foreign_schema() -> OptionError {
     OptionError { hint: "start a new run".to_owned(), ..OptionError::new("", message, "") }
 }
 
-/// The name of a site's folder.
+/// The name of a site's folder, table or sheet.
 #[must_use]
 pub fn name_of(folder: &Path) -> String {
-    folder.file_name().unwrap_or(folder.as_os_str()).to_string_lossy().into_owned()
+    let name = if folder.is_file() { folder.file_stem() } else { folder.file_name() };
+    name.unwrap_or(folder.as_os_str()).to_string_lossy().into_owned()
 }

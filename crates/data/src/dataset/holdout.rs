@@ -2,7 +2,7 @@
 
 use super::Samples;
 use super::unit::draw;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// Consecutive parts of a test period whose errors count as independent.
 const PERIODS: usize = 8;
@@ -74,6 +74,18 @@ impl Samples {
             latest(&picked(&self.times, indexes), &picked(owners, indexes), share)
         };
         Some((0..indexes.len() as u32).partition(|at| is_held[*at as usize]))
+    }
+
+    /// The same split, except that an owner with nothing to train on gets its samples back.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn keeping_owners(&self, (mut held, mut kept): (Vec<u32>, Vec<u32>)) -> (Vec<u32>, Vec<u32>) {
+        if let Some(owners) = self.owners() {
+            let training = BTreeSet::from_iter(picked(&owners.of, &kept));
+            kept.extend(held.extract_if(.., |at| !training.contains(&owners.of[*at as usize])));
+            kept.sort_unstable();
+        }
+        (held, kept)
     }
 
     /// Held and kept samples for cross-validation. Groups stay whole, and samples in time are validated only after their past.

@@ -109,6 +109,8 @@ pub struct DataOptions {
     /// A site that is too small for a validation set has none.
     #[serde(skip)]
     pub is_site: bool,
+    #[serde(skip)]
+    pub behaviour: hcddl_domain::behaviour::Behaviour,
 }
 
 /// All data sets.

@@ -1,6 +1,7 @@
 //! Which subfolder belongs to which node.
 
 use super::{name_of, refusal};
+use crate::dataset::table::{TableError, TableReader};
 use hcddl_domain::OptionError;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -29,12 +30,37 @@ pub fn subfolders(dir: &Path) -> Result<BTreeMap<String, PathBuf>, OptionError> 
     Ok(folders)
 }
 
+/// The sites at a path by name: its subfolders, or else its tables, or the sheets of a workbook.
+#[doc(hidden)]
+pub fn sites_in(path: &Path) -> Result<BTreeMap<String, PathBuf>, OptionError> {
+    let mut sites = if path.is_file() { BTreeMap::new() } else { subfolders(path)? };
+    let Some(reader) = TableReader::get().ok().filter(|_| sites.is_empty()) else { return Ok(sites) };
+    for table in (reader.tables_in)(path).map_err(TableError::into_option_error)? {
+        let name = name_of(&table);
+        if ["train", "test"].contains(&&*name.to_lowercase()) {
+            let message = format!(
+                "`{}` has no subfolders, and its table `{name}` is a split, not a site",
+                path.display()
+            );
+            return Err(refusal("", message, "put each site's files into a subfolder of its own"));
+        }
+        if let Some(twin) = sites.insert(name, table.clone()) {
+            return Err(refusal(
+                "",
+                format!("`{}` and `{}` name the same site", twin.display(), table.display()),
+                "remove or rename one",
+            ));
+        }
+    }
+    Ok(sites)
+}
+
 /// The folder of each node: the one with its name, or else the next free one in sorted order.
 ///
 /// # Errors
 /// When `dir` cannot be read or does not have exactly one subfolder per node.
 pub fn assign(dir: &Path, nodes: &[String]) -> Result<Vec<PathBuf>, OptionError> {
-    let mut folders = subfolders(dir)?;
+    let mut folders = sites_in(dir)?;
     if folders.len() != nodes.len() {
         return Err(wrong_count(dir, &folders, nodes.len()));
     }

@@ -13,7 +13,7 @@ mod support;
 
 pub use crate::dataset::at_sites::{Site, SiteSchema, SiteSummary, name_of};
 pub use federation::{Description, Federation, SiteRecord};
-pub use layout::{assign, subfolders};
+pub use layout::{assign, sites_in, subfolders};
 pub use pool::pool;
 pub use reader::SiteReader;
 pub use support::{Detail, Support};

@@ -1,6 +1,6 @@
 //! All sites in one process, for simulation, replay and pushed data.
 
-use super::layout::{assign, subfolders};
+use super::layout::{assign, sites_in};
 use super::{Federation, SiteReader, SiteRecord, Sites, at_site, name_of, refusal};
 use crate::dataset::unit::Units;
 use crate::dataset::{DataSet, Features, Labels, Samples, Windows};
@@ -54,11 +54,11 @@ fn find(
     reader: &SiteReader<'_>,
 ) -> Result<Vec<DataSet>, OptionError> {
     let hint = "pass --data-dir with an unchanged copy of each site's folder in it";
-    let dir = dir.filter(|dir| dir.is_dir()).ok_or_else(|| {
+    let dir = dir.filter(|dir| dir.exists()).ok_or_else(|| {
         refusal("sites", "this needs the samples of the run, which stayed on the sites' hosts", hint)
     })?;
     let (mut sets, mut cause) = (Vec::new(), String::new());
-    let folders = subfolders(dir).map_err(|error| error.below("sites"))?;
+    let folders = sites_in(dir).map_err(|error| error.below("sites"))?;
     for folder in folders.values() {
         match reader.open(folder).and_then(|site| reader.load(&*site, &federation.schema)) {
             Ok(data) => sets.push(data),

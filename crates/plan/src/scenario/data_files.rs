@@ -33,7 +33,7 @@ pub(super) fn sites_dir(dir: &Path, folder: &Path, data_dir: Option<&Path>) -> P
     let in_home = || Some(from_environment("HOME")?.join(dir.strip_prefix("~").ok()?));
     let beside = in_home().unwrap_or_else(|| folder.join(dir));
     let elsewhere =
-        data_dir.map(|data_dir| data_dir.join(dir)).filter(|path| path.is_dir() && !beside.exists());
+        data_dir.map(|data_dir| data_dir.join(dir)).filter(|path| path.exists() && !beside.exists());
     let found = elsewhere.unwrap_or(beside);
     std::path::absolute(&found).unwrap_or(found)
 }

@@ -50,7 +50,7 @@ impl Merged<'_> {
         ))
     }
 
-    pub fn other_spellings(&self) -> Option<String> {
+    pub fn other_spellings(&self, remedy: &str) -> Option<String> {
         let mut classes = BTreeMap::<String, (&str, BTreeSet<&str>)>::new();
         for (site, column) in &self.parts {
             for name in column.levels.keys() {
@@ -70,9 +70,6 @@ impl Merged<'_> {
         let [a, b] = [a.1, b.1].map(|(name, sites)| {
             format!("{} occurs only at {}", quoted(name), listed(&Vec::from_iter(sites), 3))
         });
-        Some(format!(
-            "in the column {}, {a}, and {b}; if sites name one class differently, map it with `relabel`",
-            quoted(self.name)
-        ))
+        Some(format!("in the column {}, {a}, and {b}; {remedy}", quoted(self.name)))
     }
 }

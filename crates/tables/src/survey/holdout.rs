@@ -4,7 +4,9 @@ use super::{Part, Split};
 use crate::error::{Result, TableError};
 use crate::options::TableOptions;
 use hcddl_data::dataset::holdout::{drawn, latest};
+use hcddl_domain::behaviour::Legacy;
 use hcddl_domain::{OptionError, Stream};
+use std::collections::BTreeSet;
 
 const PURPOSE: &str = "table holdout";
 
@@ -69,6 +71,23 @@ impl Holdout {
         }
         let owners = if options.has_units() { &[][..] } else { &part.owners };
         Ok(Self::Listed(latest(&part.times, owners, fraction).into_iter()))
+    }
+
+    /// Returns to training the rows of owners that a random split has left without any, and says whether there are some.
+    pub fn spare_owners(&mut self, part: &Part, options: &TableOptions) -> bool {
+        if !matches!(self, Self::Stratified { .. }) || options.needs.behaviour.has(Legacy::OwnersWithoutRows)
+        {
+            return false;
+        }
+        let rows = || part.splits.iter().flatten().zip(&part.owners);
+        let training =
+            BTreeSet::from_iter(rows().filter(|(split, _)| **split == Split::Train).map(|(_, owner)| owner));
+        let is_needed = part.owners.iter().any(|owner| !training.contains(owner));
+        if is_needed {
+            let held = rows().map(|(split, owner)| *split == Split::Test && training.contains(owner));
+            *self = Self::Listed(Vec::from_iter(held).into_iter());
+        }
+        is_needed
     }
 
     /// Whether the next row, of this class, is a test row.

@@ -55,6 +55,8 @@ pub struct TableReader {
     pub readable_as: fn(&Choice, &DataContext) -> Option<String>,
     /// Whether a path is a folder of tables, or a pattern that matches files.
     pub names_tables: fn(&Path) -> bool,
+    /// The tables in a folder, or the sheets of a workbook as `book.xlsx/NAME`.
+    pub tables_in: fn(&Path) -> error::Result<Vec<std::path::PathBuf>>,
     /// Hands over each full part of so many rows until `visit` declines, and returns the rest with the warnings.
     pub encode_in_parts: fn(&TableSchema, &Path, rows: usize, Visit<'_>) -> error::Result<Encoded>,
     /// Hands over each line as it arrives, with any new warnings.

@@ -31,7 +31,9 @@ impl DataDir {
         let hint = "set the inventory variable `hcddl_data` to this host's data folder (on a registered device, --data-dir)";
         let dir = pinned().or_else(|| self.dir.as_deref().map(below_home));
         let dir = dir.ok_or_else(|| refusal("`deploy.data: local` needs a folder on this host", hint))?;
-        if let Err(error) = std::fs::read_dir(&dir) {
+        if let Err(error) = std::fs::read_dir(&dir)
+            && !dir.is_file()
+        {
             return Err(refusal(format!("cannot open the folder `{}`: {error}", dir.display()), hint));
         }
         if self.has_subfolders { assign(&dir, &self.nodes) } else { Ok(vec![dir]) }
