@@ -45,9 +45,10 @@ def write_crate(crate: Path, has_profile: bool) -> None:
     (crate / "tests").mkdir(exist_ok=True)
     (crate / "tests/simulations.rs").write_text("".join(re.findall(r"```rust\n(.*?)```", PAGE, re.DOTALL)))
     shutil.copytree(ROOT / "scenarios", crate / "scenarios", dirs_exist_ok=True)
-    [digest] = re.findall(r"weight digest +(\w+)", (ROOT / "README.md").read_text())
+    [digest] = re.findall(r"weight digest +(\w+)", PAGE)
     scenario = crate / "scenarios/quickstart.yml"
     scenario.write_text(scenario.read_text().replace("expect:", f"expect:\n  weight_digest: {digest}"))
+    shutil.copy(scenario, crate / "scenario.yml")
 
 
 def build(crate: Path) -> Path:
@@ -69,7 +70,7 @@ def check(crate: Path, tests: Path, has_profile: bool) -> None:
     require("2 passed; 1 failed" in result.stdout and line in result.stdout, f"the page says otherwise:{result.stdout}")
     require(result.stderr.count("[profile.dev") == (0 if has_profile else 1), f"wrong advice: {result.stderr}")
     require(sorted(crate.rglob("*")) == files, "the tests wrote files")
-    print("the quickstart has the README's digest, and the planted bug is found")
+    print("the quickstart has the page's digest, and the planted bug is found")
 
 
 def compare(crate: Path, tests: Path, program: Path, turns: int) -> None:

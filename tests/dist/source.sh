@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Installs the last commit from each kind of source, and runs the quickstart outside the checkout. Run by hand.
+# Installs the last commit from each kind of source, and runs the README's scenario outside the checkout. Run by hand.
 #
 #   tests/dist/source.sh [crates] [sdist] [cargo-git] [pip-git]    all four by default
 #
@@ -52,7 +52,7 @@ for kind in "$@"; do
             exit 2
             ;;
     esac
-    bin/hcddl init --example quickstart
+    bin/hcddl init --example async_tree
     bin/hcddl sim scenario.yml --out run | tee summary.txt
     grep --quiet "$digest" summary.txt
     echo "passed: $kind gives $digest"

@@ -50,6 +50,7 @@ def test_page(page, shell, tmp_path, keep_current):
     if page == ROOT / "README.md":
         for link in list(tmp_path.iterdir()):
             link.unlink()
+        (tmp_path / "scenarios").mkdir()
         assert read(page).count("```sh") == 1, "all of its commands after the installation are executed"
 
     def command(match):

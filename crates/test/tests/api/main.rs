@@ -24,9 +24,14 @@ fn assert_invalid<T: std::fmt::Debug>(result: Result<T, Error>, parts: &[&str]) 
 }
 
 #[test]
-fn the_quickstart_has_the_digest_in_the_readme() {
-    let run = check("../../scenarios/quickstart.yml");
+fn the_readme_has_the_digest_of_its_scenario() {
+    let run = check("../../scenarios/async_tree.yml");
     assert!(fs::read_to_string("../../README.md").unwrap().contains(&run.summary.weight_digest));
+}
+
+#[test]
+fn a_run_has_its_commits_evaluations_and_weights() {
+    let run = check("../../scenarios/quickstart.yml");
     assert_eq!(run.commits.iter().filter(|commit| run.nodes[commit.node.index()] == "global").count(), 40);
     assert_eq!(run.evaluations.last().unwrap().values.get("accuracy"), run.summary.accuracy.as_ref());
     assert_eq!(run.weights.len(), 65 * 64 + 65 * 10);
