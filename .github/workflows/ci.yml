@@ -42,3 +42,15 @@ jobs:
         run: bash .ci/run
       - if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
         run: bash .ci/full
+
+  oldest-rust:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 90
+    # The `rust-version` of Cargo.toml, which the README names too.
+    container: rust:1.89-bookworm
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - run: cargo build --locked --package hcddl --package hcddl-python
