@@ -29,8 +29,35 @@ nav:
   - Home: index.md
   - Install: install.md
   - Tutorial: tutorial.md
+  - actors.md
   - How-to guides:
-      - Train on your own data:
+      - Simulate:
+          - how-to/write-a-scenario.md
+          - how-to/model-a-network.md
+          - how-to/watch-training.md
+          - how-to/trace-a-run.md
+      - Write an algorithm:
+          - how-to/write-a-policy.md
+          - how-to/use-python.md
+      - Test:
+          - how-to/write-tests.md
+          - how-to/inject-faults.md
+          - how-to/explore-interleavings.md
+      - Study:
+          - how-to/run-a-study.md
+          - how-to/run-a-study-on-a-cluster.md
+          - how-to/tune-a-scenario.md
+          - how-to/track-experiments.md
+      - Deploy:
+          - how-to/deploy-to-devices.md
+          - how-to/calibrate-a-simulation.md
+          - how-to/federate-organisations.md
+          - how-to/train-with-privacy.md
+      - Bring your code:
+          - how-to/train-a-pytorch-model.md
+          - how-to/run-flower-clients.md
+          - how-to/import-a-configuration.md
+      - Applications:
           - how-to/train-on-a-table.md
           - how-to/train-on-sensor-logs.md
           - how-to/use-your-data.md
@@ -39,39 +66,7 @@ nav:
           - how-to/fine-tune-a-model.md
           - how-to/evaluate-a-model.md
           - how-to/use-a-trained-model.md
-      - Bring your code:
-          - how-to/use-python.md
-          - how-to/train-a-pytorch-model.md
-          - how-to/run-flower-clients.md
-          - how-to/import-a-configuration.md
-          - how-to/write-a-policy.md
-          - how-to/add-an-algorithm.md
-      - Design an experiment:
-          - how-to/write-a-scenario.md
-          - how-to/partition-data.md
-          - how-to/model-a-network.md
-          - how-to/compress-updates.md
-          - how-to/train-without-a-server.md
-          - how-to/test-a-defence.md
-      - Compare and tune:
-          - how-to/run-a-study.md
-          - how-to/run-a-study-on-a-cluster.md
-          - how-to/tune-a-scenario.md
-          - how-to/work-with-results.md
-          - how-to/watch-training.md
-          - how-to/track-experiments.md
-      - Test under faults:
-          - how-to/inject-faults.md
-          - how-to/write-tests.md
-          - how-to/trace-a-run.md
-          - how-to/explore-interleavings.md
-      - Run on real devices:
-          - how-to/deploy-to-devices.md
-          - how-to/federate-organisations.md
-          - how-to/train-with-privacy.md
-          - how-to/calibrate-a-simulation.md
   - Concepts:
-      - actors.md
       - figures.md
       - reproducibility.md
       - deployment.md
@@ -85,7 +80,6 @@ nav:
       - Hierarchical training: algorithms/hierarchical.md
       - Published algorithms in Python: algorithms/published.md
       - Client selection: algorithms/client-selection.md
-      - Personalisation: algorithms/personalisation.md
       - Byzantine robustness: algorithms/robustness.md
       - Privacy: algorithms/privacy.md
       - Compression: algorithms/compression.md
