@@ -52,6 +52,10 @@ pub(super) fn of_files(train: &Path, test: Option<&Path>, files: &Files) -> Acco
     let used = BTreeSet::from_iter(files.train.iter().chain(&files.test).cloned());
     let mut account = Account::default();
     account.count(Unit::Files, found.len() as u64, used.len() as u64);
+    account.test_on(
+        Unit::Files,
+        files.test.iter().map(|file| file.file_name().unwrap_or_default().to_string_lossy().into_owned()),
+    );
     for file in found.difference(&used) {
         let why = match Format::of(file) {
             None => "in no format for text",

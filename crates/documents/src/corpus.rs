@@ -5,6 +5,8 @@ use super::files::{EXTENSIONS, Files};
 use super::read::{self, Content, Document};
 use super::rows::Rows;
 use super::{Encoder, Options, TEST_FRACTION, refusal};
+use hcddl_data::dataset::Owners;
+use hcddl_data::dataset::account::Reason;
 use hcddl_data::dataset::account::{Account, Unit};
 use hcddl_data::dataset::unit::RecordKeys;
 use hcddl_data::dataset::{DataSet, Samples, shuffled};
@@ -13,6 +15,7 @@ use hcddl_data::limits::{Limits, Refusal};
 use hcddl_data::shape::{DataShape, Input, Output};
 use hcddl_domain::OptionError;
 use hcddl_domain::behaviour::Legacy;
+use hcddl_tables::cell::labels::NotClasses;
 use hcddl_tables::cell::vocabulary::normalised;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -47,9 +50,14 @@ impl Corpus {
         };
         let (train_documents, test) = (read(&files.train)?, read(&files.test)?);
         skipped.dedup();
-        let corpus =
+        let mut corpus =
             Self { train: train_documents, test, options: options.clone(), files, skipped, fields, account };
         corpus.check_labels()?;
+        corpus.check_owners_and_times()?;
+        if !options.behaviour.has(Legacy::UncheckedLabels) {
+            corpus.check_classes(train)?;
+            corpus.remove_rejected();
+        }
         if options.isolates_records
             && matches!(corpus.train[..], [Document { content: Content::Plain(_), .. }])
         {
@@ -103,6 +111,67 @@ impl Corpus {
                 "classification needs records with one label each; name its field in `dataset.label`",
             )),
             _ => Ok(()),
+        }
+    }
+
+    fn check_owners_and_times(&self) -> Result<(), OptionError> {
+        for Document { owner, time, place, .. } in &self.train {
+            if let (Some(field), None) = (&self.options.owner, owner) {
+                return Err(place.error(
+                    &format!("has no site in a field `{field}`"),
+                    "add it, or correct `dataset.owner`",
+                ));
+            }
+            if let (Some(field), None) = (&self.options.time, time) {
+                return Err(place.error(
+                    &format!("has no date or number in a field `{field}`"),
+                    "write it like 2024-12-31, or correct `dataset.time`",
+                ));
+            }
+        }
+        Ok(())
+    }
+
+    fn check_classes(&self, path: &Path) -> Result<(), OptionError> {
+        let (Some(field), None) = (&self.options.label, &self.options.classes) else { return Ok(()) };
+        let labels = BTreeSet::from_iter(self.train.iter().filter_map(|document| document.label.as_ref()));
+        let (problem, hint) = match NotClasses::of(labels.iter().copied(), self.train.len()) {
+            None => return Ok(()),
+            Some(NotClasses::Lists) => (NotClasses::LISTS.to_owned(), NotClasses::LISTS_HINT),
+            Some(NotClasses::Measurements) => (
+                format!(
+                    "has {} different labels in the field `{field}`, which do not look like classes",
+                    labels.len()
+                ),
+                "regression on text is not supported; name another field, round its values, or list the `classes`",
+            ),
+        };
+        Err(refusal("label", format!("`{}` {problem}", path.display()), hint))
+    }
+
+    /// Unpaired preference data, as for KTO, marks each answer as good or bad.
+    fn remove_rejected(&mut self) {
+        let is_good = |document: &Document| match &*document.label.as_ref()?.to_lowercase() {
+            _ if !matches!(document.content, Content::Chat(_)) => None,
+            "true" | "1" => Some(true),
+            "false" | "0" => Some(false),
+            _ => None,
+        };
+        if self.options.label.is_some()
+            || self.documents().any(|own| own.label.is_some() && is_good(own).is_none())
+        {
+            return;
+        }
+        let reason = Reason::unasked(
+            "with an answer that its label marks as rejected",
+            "list that field under `dataset.skip` to learn them too",
+        );
+        for documents in [&mut self.train, &mut self.test] {
+            for rejected in documents.extract_if(.., |document| is_good(document) == Some(false)) {
+                self.account.count(Unit::Chats, 1, 0);
+                self.account.leave_out(Unit::Chats, 1, reason, || rejected.place.short());
+            }
+            documents.iter_mut().for_each(|document| document.label = None);
         }
     }
 
@@ -190,6 +259,13 @@ impl Corpus {
         };
         let (mut rows, mut records, group) =
             (Rows::default(), RecordKeys::default(), self.options.group.as_deref());
+        let owners = Vec::from_iter(BTreeSet::from_iter(
+            self.documents().filter_map(|document| document.owner.clone()),
+        ));
+        if self.options.owner.is_some() && documents.iter().all(|document| document.owner.is_some()) {
+            rows.owners = Some(Owners { of: Vec::new(), names: owners });
+        }
+        let has_times = documents.iter().all(|document| document.time.is_some());
         for document in documents {
             let unknown = || {
                 document
@@ -202,6 +278,14 @@ impl Corpus {
                     rows.add_labelled(document, class, encoder, self.options.length())?;
                 }
                 None => rows.add(document, encoder, &self.options)?,
+            }
+            if let (Some(owners), Some(name)) = (&mut rows.owners, &document.owner) {
+                owners
+                    .of
+                    .resize(rows.records.len(), owners.names.partition_point(|other| other < name) as u32);
+            }
+            if let Some(time) = document.time.filter(|_| has_times) {
+                rows.times.resize(rows.records.len(), time);
             }
             if self.options.isolates_records || group.is_some() {
                 rows.units.resize(rows.records.len(), document.unit(group, &mut records)?);
@@ -219,7 +303,9 @@ impl Corpus {
             let wanted = (fraction * total as f64 - 1e-9).ceil() as usize;
             let held: BTreeSet<u32> =
                 shuffled(total, seed, purpose).into_iter().skip(1).take(wanted).collect();
-            (0..records.len() as u32).partition(|row| held.contains(&records[*row as usize]))
+            all.keeping_owners(
+                (0..records.len() as u32).partition(|row| held.contains(&records[*row as usize])),
+            )
         });
         (all.select(&train), all.select(&test))
     }

@@ -92,6 +92,8 @@ impl ReadText for Fields {
         let document = |(text, line): (&str, u64)| Document {
             content: Content::Text(self.in_pattern(text)),
             group: None,
+            owner: None,
+            time: None,
             label: None,
             place: Place { line, ..place.clone() },
         };

@@ -15,12 +15,15 @@ mod pattern;
 mod read;
 mod record;
 mod rows;
+mod task;
 mod tokenizer;
 
 use corpus::Corpus;
 pub use encoder::Encoder;
 pub use hcddl_data::dataset::documents::{SpecialTokens, TextModel};
-pub use outline::{Outline, field_names, has_no_records, outline, shared_system, size};
+pub use outline::{
+    Outline, field_names, has_no_records, outline, owners, shared_system, size, unsupported_task,
+};
 pub use tokenizer::{Chat, ChatTemplate, Failure, TemplateError, TextTools, Tokenizer, Tokens};
 
 use hcddl_data::dataset::declaration::{Declaration, lacks};
@@ -75,6 +78,10 @@ pub(crate) struct Options {
     /// The field or column that names the person or thing that a record is about. Whole groups are held out for testing and
     /// validation, and DP-SGD protects each group as one unit.
     group: Option<String>,
+    /// The field or column that names each record's site, for `partition: natural`.
+    owner: Option<String>,
+    /// The field or column with each record's date, or a number that grows with time. The latest records are held out.
+    time: Option<String>,
     #[serde(skip)]
     isolates_records: bool,
     /// Whether a site's own rules apply.
@@ -100,6 +107,8 @@ impl Default for Options {
             classes: None,
             assistant_only: false,
             group: None,
+            owner: None,
+            time: None,
             isolates_records: false,
             is_confined: false,
             behaviour: Behaviour::default(),
@@ -170,6 +179,8 @@ impl Options {
             is_chat: false,
             label: self.label.clone(),
             group: self.group.clone(),
+            owner: self.owner.clone(),
+            time: self.time.clone(),
             length: self.length(),
             assistant_only: self.assistant_only,
             behaviour: self.behaviour,

@@ -92,6 +92,29 @@ pub fn shared_system(data: &Choice, folder: &Path, tables: &dyn Tables) -> Optio
     corpus(data, folder, tables).ok()?.shared_system().map(str::to_owned)
 }
 
+/// The number of sites that `dataset.owner` names.
+pub fn owners(data: &Choice, tables: &dyn Tables) -> Option<usize> {
+    data.options.get("owner")?;
+    Some(
+        BTreeSet::from_iter(corpus(data, Path::new(""), tables).ok()?.train.into_iter().map(|own| own.owner))
+            .len(),
+    )
+}
+
+/// Why the records in a file or a folder cannot be learned, if they are those of another task.
+#[must_use]
+pub fn unsupported_task(path: &Path) -> Option<String> {
+    let files = Files::find(path, None, &Options::default()).ok()?.train;
+    let file = files.iter().find(|file| Format::of(file).is_some_and(|format| format != Format::Plain))?;
+    let record = first_records(file, &[], None).ok()?.swap_remove(0);
+    // A table may have columns of such names too.
+    let has_text = record.values().any(|value| {
+        value.is_array() || value.as_str().is_some_and(|text| text.split_whitespace().count() >= WORDS_MIN)
+    });
+    let (task, hint) = super::task::unsupported(record.keys()).filter(|_| has_text && !has_chat(&record))?;
+    Some(format!("`{}` has {task}, which are not supported; {hint}", file.display()))
+}
+
 fn corpus(data: &Choice, folder: &Path, tables: &dyn Tables) -> Result<Corpus, OptionError> {
     let (_, own, _) = hcddl_data::options::taken::<DataSet, DataOptions>(data, tables)?;
     Corpus::of_site(folder, &Options::of_request(&Request::new(&own))?, None)

@@ -47,6 +47,8 @@ pub(super) struct Document {
     pub content: Content,
     pub label: Option<String>,
     pub group: Option<String>,
+    pub owner: Option<String>,
+    pub time: Option<f64>,
     pub place: Place,
 }
 
@@ -133,7 +135,14 @@ fn plain(path: &Path, fields: &Fields) -> Result<Option<Document>, OptionError> 
     {
         return Err(place.error("is a JSON record", "give a JSON Lines file the extension .jsonl"));
     }
-    Ok(Some(Document { content: Content::Plain(text), label: None, group: None, place }))
+    Ok(Some(Document {
+        content: Content::Plain(text),
+        label: None,
+        group: None,
+        owner: None,
+        time: None,
+        place,
+    }))
 }
 
 type Visit<'a> = &'a mut dyn FnMut(Map<String, Value>, Place) -> Result<(), OptionError>;

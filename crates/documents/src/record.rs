@@ -7,6 +7,7 @@ use crate::inputs::ReadText;
 use hcddl_data::dataset::account::Reason;
 use hcddl_domain::OptionError;
 use hcddl_domain::behaviour::Legacy;
+use hcddl_tables::cell::Cell;
 use hcddl_tables::cell::NO_BREAK;
 use serde_json::{Map, Value, json};
 
@@ -55,14 +56,32 @@ pub(super) fn document(
     for name in fields.skip.iter().filter(|name| record.fields.remove(*name).is_some()) {
         record.log.lose(name, UNREAD, &place);
     }
+    // A pattern or the group may use these too.
+    let [owner, time] =
+        [&fields.owner, &fields.time].map(|name| class_name(record.fields.get(name.as_ref()?)?));
+    let time = time.and_then(|text| {
+        text.parse().ok().filter(|time: &f64| time.is_finite()).or_else(|| Cell::Text(&text).date(None))
+    });
     let named = record.named(fields)?;
-    let label = record.take(fields.label.as_deref().unwrap_or("label")).as_ref().and_then(class_name);
+    let default = if has(&record.fields, "kto_tag") { "kto_tag" } else { "label" };
+    let label = record.take(fields.label.as_deref().unwrap_or(default));
+    if fields.label.is_some() && !fields.is_input && label.as_ref().is_some_and(Value::is_array) {
+        return Err(place.error(
+            "has a list of labels, and neither multi-label classification nor tagging entities is supported",
+            "keep one label each",
+        ));
+    }
+    let label = label.as_ref().and_then(class_name);
     let group = fields.group.as_deref().and_then(|name| record.take(name)).as_ref().and_then(class_name);
     let [label, group] = [label, group].map(|name| match name {
         Some(name) if !fields.behaviour.has(Legacy::LossyReaders) => Some(name.replace(NO_BREAK, " ")),
         name => name,
     });
     let content = named.map_or_else(|| record.content(fields), Ok)?;
+    fields.owner.iter().chain(&fields.time).for_each(|name| _ = record.fields.remove(name));
+    if record.fields.remove("rejected").is_some() {
+        record.log.lose("rejected", Reason::known("of rejected answers"), &place);
+    }
     // In a table of mixed layouts, each record has the others' fields empty.
     for (name, _) in record.fields.iter().filter(|(_, value)| !value.is_null() && *value != "") {
         record.log.lose(name, UNREAD, &place);
@@ -70,7 +89,7 @@ pub(super) fn document(
     if label.is_some() && fields.label.is_none() {
         log.lose("label", Reason::known("of labels, which a language model does not learn"), &place);
     }
-    Ok(Document { content, label, group, place })
+    Ok(Document { content, label, group, owner, time, place })
 }
 
 impl Record<'_> {
@@ -191,6 +210,9 @@ impl Record<'_> {
             },
             (None, Some(pair)) => self.exchange(pair)?,
             (None, None) => {
+                if let Some((task, hint)) = super::task::unsupported(self.fields.keys()) {
+                    return Err(self.place.error(&format!("has {task}, which are not supported"), hint));
+                }
                 let problem = format!("has no field `{}` or `messages`", fields.text);
                 let hint = "name the field with the text in `dataset.text`; name those of a question and its answer in `dataset.prompt` and `dataset.answer`";
                 return Err(self.place.error(&problem, hint));

@@ -2,7 +2,9 @@
 
 use super::read::{Content, Document};
 use super::{Encoder, Options};
+use hcddl_data::dataset::Owners;
 use hcddl_data::dataset::account::{Account, Reason, Unit};
+use hcddl_data::dataset::holdout::align_times;
 use hcddl_data::dataset::{Features, Labels, Samples};
 use hcddl_domain::OptionError;
 use hcddl_domain::behaviour::Legacy;
@@ -18,6 +20,9 @@ pub(super) struct Rows {
     pub records: Vec<u32>,
     /// For each row, the key of its unit; empty if records have no units.
     pub units: Vec<u64>,
+    /// Likewise.
+    pub owners: Option<Owners>,
+    pub times: Vec<f64>,
     /// Documents that lost their end, and the tokens of the longest document that was cut.
     pub truncated: usize,
     pub longest: usize,
@@ -148,10 +153,17 @@ impl Rows {
         Ok(())
     }
 
-    pub fn into_samples(self, is_labelled: bool) -> Samples {
+    pub fn into_samples(mut self, is_labelled: bool) -> Samples {
         let labels = if is_labelled { Labels::Classes(self.labels) } else { Labels::Tags(self.labels) };
-        Samples::sequences(Features::Tokens(self.tokens), labels, 1, [vec![0], self.ends].concat())
-            .with_keys(self.units)
+        align_times(&mut self.times, &self.units);
+        let mut samples =
+            Samples::sequences(Features::Tokens(self.tokens), labels, 1, [vec![0], self.ends].concat())
+                .with_keys(self.units);
+        samples.times = self.times;
+        match self.owners {
+            Some(owners) => samples.owned_by(owners),
+            None => samples,
+        }
     }
 }
 

@@ -1,6 +1,7 @@
 //! A row of any format, and what its cells mean.
 
 pub(crate) mod date;
+pub mod labels;
 pub(crate) mod names;
 pub(crate) mod notation;
 pub(crate) mod number;

@@ -19,9 +19,11 @@ use super::options::{Format, Scalar, TableOptions, texts};
 use super::read::file::TableFile;
 use super::read::snapshot::{FixedFile, Snapshot, fix};
 use super::schema::{CLASSES_MAX, Kind, TableSchema};
+use crate::cell::labels::NotClasses;
 use hcddl_data::dataset::files::is_xz_or_zstd;
 use hcddl_data::dataset::unit::RecordKeys;
 use hcddl_data::disclosure::{Gate, Statistic, Topic};
+use hcddl_domain::behaviour::Legacy;
 use holdout::Holdout;
 use outputs::Outputs;
 use profile::Profile;
@@ -448,7 +450,7 @@ impl Part {
             ));
         }
         if !profiles.is_empty() && listed.is_empty() {
-            self.check_classes(&labels, splits.len())?;
+            self.check_classes(&labels, splits.len(), options)?;
         }
         if let (Holdout::Listed(_), Some(Some(profile))) =
             (holdout, label_at.and_then(|at| profiles.get_mut(at)))
@@ -469,8 +471,14 @@ impl Part {
         )
     }
 
-    pub fn check_classes(&self, labels: &Counter, rows: usize) -> Result<()> {
-        if are_measurements(labels, rows) { Err(self.not_classes(labels.len())) } else { Ok(()) }
+    pub fn check_classes(&self, labels: &Counter, rows: usize, options: &TableOptions) -> Result<()> {
+        match NotClasses::of(labels.counts.iter().map(|(label, _)| label), rows) {
+            Some(NotClasses::Measurements) => Err(self.not_classes(labels.len())),
+            Some(NotClasses::Lists) if !options.needs.behaviour.has(Legacy::UncheckedLabels) => {
+                Err(TableError::file(&self.file.path, NotClasses::LISTS, NotClasses::LISTS_HINT).at("label"))
+            }
+            _ => Ok(()),
+        }
     }
 
     fn not_classes(&self, count: usize) -> TableError {
@@ -500,11 +508,4 @@ impl Strata {
         self.of_label.extend(new.iter().map(|(name, _)| self.classes.add(&normalised(name))));
         self.of_label.get(label).copied().unwrap_or(0)
     }
-}
-
-fn are_measurements(labels: &Counter, rows: usize) -> bool {
-    let value = |label: &str| super::cell::number::parse(label, super::cell::number::Decimal::Point);
-    let fractions =
-        labels.counts.iter().filter(|(label, _)| value(label).is_some_and(|value| value.fract() != 0.0));
-    fractions.count() > 20 || labels.len() > 20 && 2 * labels.len() > rows
 }

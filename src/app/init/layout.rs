@@ -33,6 +33,7 @@ impl Layout {
     pub fn of(given: &Path, options: &InitOptions) -> Result<Self, Usage> {
         let path = existing("--data", given)?;
         let test = options.test.as_deref().map(|test| existing("--test", test)).transpose()?;
+        pretrained::check_task(&path, options)?;
         if let Some(text) = pretrained::recognise(&path, test.as_ref(), options) {
             return Ok(Self { path, kind: Kind::Text(text) });
         }

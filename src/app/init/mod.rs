@@ -172,13 +172,16 @@ fn for_data(cx: &Context<'_>, data: &Path, options: &InitOptions) -> anyhow::Res
         if let (Outline::Texts(field), None) = (&text.outline, &options.label) {
             cx.note("task", &format!("a language model learns to continue the texts in `{field}`, and reads no other field; to classify them, add --label FIELD"));
         }
+        if text.outline == Outline::Plain && text.files.is_none() && !options.sites {
+            cx.warn("each subfolder is taken for a site, and a language model learns to continue its texts; --sites confirms that. If the subfolders are classes, write the texts into a table with a column for their class, and name it with --label");
+        }
         if options.model.is_none() {
             cx.note(
                 "model",
                 "the scenario downloads a small English model from Hugging Face; --model names another",
             );
         }
-        return Ok(template::scenario(&layout, options, file.parent(), &recipe, false)?);
+        return Ok(template::scenario(&layout, options, file.parent(), &recipe, options.site.is_some())?);
     }
     let mut draft = Recipe::draft(layout.sites().unwrap_or(2), !layout.has_images() && !options.is_log());
     if options.epsilon.is_some() {

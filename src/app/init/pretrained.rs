@@ -27,13 +27,34 @@ pub(super) struct Text {
     pub sites: Vec<PathBuf>,
 }
 
+/// Refuses the data of a task that is not supported, unless the user says how to read it.
+pub(super) fn check_task(path: &Path, options: &InitOptions) -> Result<(), Usage> {
+    if options.is_log() || ["text", "prompt", "words"].iter().any(|key| options.has_data_option(key)) {
+        return Ok(());
+    }
+    let is_tags = |label: &String| {
+        ["tag", "labels", "ner", "entities", "spans", "score"].iter().any(|part| label.contains(part))
+    };
+    if let Some(problem) =
+        options.label.as_ref().is_none_or(is_tags).then(|| documents::unsupported_task(path)).flatten()
+    {
+        return Err(Usage(format!("{problem}; init takes the dataset's options as --data-option KEY=VALUE")));
+    }
+    if options.model.is_some() && !options.targets.is_empty() {
+        return Err(Usage("regression with a pretrained model is not supported; round the values to classes and use --label, or remove --model".to_owned()));
+    }
+    Ok(())
+}
+
 /// The text at a path, unless that or the options speak for a table or for images.
 pub(super) fn recognise(path: &Path, test: Option<&PathBuf>, options: &InitOptions) -> Option<Text> {
     let written = |key: &str| options.data_options.iter().find_map(|option| option.strip_prefix(key));
+    let is_meant = options.model.is_some()
+        || options.label.is_none()
+        || written("text=").or(written("prompt=")).is_some();
     let is_table = options.is_log()
         || !options.targets.is_empty()
-        || options.time.is_some()
-        || options.site.is_some()
+        || !is_meant && (options.time.is_some() || options.site.is_some())
         || written("words=").is_some();
     let below =
         if options.sites && path.is_dir() { sites_in(path) } else { subfolders(path) }.unwrap_or_default();
@@ -42,8 +63,15 @@ pub(super) fn recognise(path: &Path, test: Option<&PathBuf>, options: &InitOptio
     {
         return None;
     }
-    let ignored: Vec<&str> =
-        options.label.iter().chain(&options.group).chain(&options.skip).map(String::as_str).collect();
+    let ignored: Vec<&str> = options
+        .label
+        .iter()
+        .chain(&options.group)
+        .chain(&options.site)
+        .chain(&options.time)
+        .chain(&options.skip)
+        .map(String::as_str)
+        .collect();
     let outline = |path: &Path| {
         let found = documents::outline(
             path,
@@ -122,7 +150,11 @@ impl Recipe {
         } else {
             records.iter().sum()
         };
-        let clients = if text.sites.is_empty() { (rows / 100).clamp(2, 4) } else { text.sites.len() };
+        let clients = if text.sites.is_empty() {
+            documents::owners(data, tables).unwrap_or((rows / 100).clamp(2, 4))
+        } else {
+            text.sites.len()
+        };
         if options.label.is_some() {
             return Ok(Self::for_head(clients, rows, options, TEXT_ENCODER, 0.01));
         }

@@ -23,6 +23,7 @@ pub enum Unit {
     Series,
     Fields,
     Tokens,
+    Arrays,
     Samples,
 }
 
@@ -82,6 +83,9 @@ struct Balance {
     found: u64,
     used: u64,
     left_out: Vec<Loss>,
+    /// The names of those that are tested on.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    tested: Vec<String>,
 }
 
 impl Balance {
@@ -138,10 +142,19 @@ impl Account {
         self.leave_out_named(Unit::Files, &name.to_string_lossy(), reason, String::new());
     }
 
+    pub fn test_on(&mut self, unit: Unit, names: impl IntoIterator<Item = String>) {
+        let tested = &mut self.balances.entry(unit).or_default().tested;
+        tested.extend(names.into_iter().take(NAMES_MAX.saturating_sub(tested.len())));
+    }
+
     /// Adds that of another part, or of a `site`.
     pub fn add(&mut self, other: &Self, site: Option<&str>) {
         for (unit, balance) in &other.balances {
             self.count(*unit, balance.found, balance.used);
+            self.test_on(
+                *unit,
+                balance.tested.iter().map(|name| site.map_or(name.clone(), |site| format!("{site}/{name}"))),
+            );
             for mut loss in balance.left_out.iter().cloned() {
                 if let Some(site) = site {
                     loss.first =
@@ -154,6 +167,7 @@ impl Account {
 
     /// Keeps only counts and reasons, since a file or a field may be named after a person.
     pub(crate) fn redact(&mut self) {
+        self.balances.values_mut().for_each(|balance| balance.tested.clear());
         for loss in self.balances.values_mut().flat_map(|balance| &mut balance.left_out) {
             (loss.first, loss.names) = Default::default();
         }
@@ -205,6 +219,9 @@ impl Account {
         let used =
             self.balances.iter().map(|(unit, own)| format!("{} of {} {}", own.used, own.found, unit.name()));
         let mut lines = vec![("used".to_owned(), Vec::from_iter(used).join(", "))];
+        for (unit, own) in self.balances.iter().filter(|(_, own)| !own.tested.is_empty()) {
+            lines.push((format!("test {}", unit.name()), listed(&own.tested, 8)));
+        }
         for (unit, own) in self.balances.iter().filter(|(_, own)| !own.left_out.is_empty()) {
             let losses = own.left_out.iter().map(|loss| format!("{} {}", loss.count, loss.describe()));
             lines.push((format!("{} left out", unit.name()), Vec::from_iter(losses).join("; ")));

@@ -32,6 +32,15 @@ pub fn latest(times: &[f64], owners: &[u32], share: f64) -> Vec<bool> {
     times.iter().enumerate().map(is_held).collect()
 }
 
+/// Gives all samples of a unit the time of its first.
+pub fn align_times(times: &mut [f64], units: &[u64]) {
+    let mut firsts = BTreeMap::new();
+    for (unit, time) in units.iter().zip(&*times) {
+        firsts.entry(*unit).and_modify(|first| *first = time.min(*first)).or_insert(*time);
+    }
+    times.iter_mut().zip(units).for_each(|(time, unit)| *time = firsts[unit]);
+}
+
 /// A `share` of `len` windows, in a log that is so many `spans` of a window long.
 ///
 /// The latest windows show how a model copes with drift, but may all be from one quiet weekend. So half of the share lies in earlier

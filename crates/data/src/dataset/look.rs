@@ -77,6 +77,9 @@ impl DataSet {
         if account.example.is_some() {
             return account.example.clone();
         }
+        if matches!(self.shape.input, Input::Token { .. }) {
+            return None;
+        }
         let mut batch = Batch::default();
         self.train.gather(Isa::best(), 0..1, &mut batch);
         let some = |values: &[f32]| {
@@ -175,9 +178,10 @@ impl DataSet {
         doubts
     }
 
-    /// Test samples that are among those that are trained on. Sequences are cut out of one text, so they may well be alike.
+    /// Test samples that are among those that are trained on. Sequences other than documents are cut out of one text, so they may well be alike.
     fn repeated(&self, dealt: &[&[u32]]) -> usize {
-        if self.shape.sequence || self.test.windows.is_some() {
+        let has_documents = self.account().is_some_and(|account| account.example.is_some());
+        if self.shape.sequence && !has_documents || self.test.windows.is_some() {
             return 0;
         }
         let mut tested: Vec<u64> = (0..self.test.len()).map(|i| mark(&self.test, i)).collect();

@@ -1,7 +1,9 @@
 //! Plain text by speaker: what they say, letter by letter. Blocks of `NAME:` and lines, parted by empty lines.
 
 use super::files::{file_error, find, given, read_text, wrong};
+use super::readers::quoted;
 use super::{BuildData, DataSet, Features, Labels, Names, Owners, Samples};
+use crate::dataset::account::{Account, Reason, Unit};
 use crate::shape::{DataShape, Input, Output};
 use hcddl_domain::{OptionError, Row, both, options};
 use serde::Deserialize;
@@ -24,6 +26,7 @@ pub fn tinyshakespeare() -> Row<BuildData> {
         build: |choice, _, context| {
             let options = choice.options()?;
             load(&options, &find("tinyshakespeare", &[], "input.txt", context)?)
+                .map(|data| data.with_account(None))
         },
     }
 }
@@ -91,12 +94,29 @@ fn load(options: &Options, path: &Path) -> Result<DataSet, OptionError> {
     let vocabulary: BTreeMap<char, u32> = seen.into_iter().zip(UNKNOWN + 1..).collect();
     let token = |c: &char| vocabulary.get(c).copied().unwrap_or(UNKNOWN);
     let (mut train, mut test) = (Part::default(), Part::default());
-    let mut names = Vec::new();
+    let (mut names, mut account) = (Vec::new(), Account::default());
     for (name, text) in &speakers {
         let (before, after) = text.split_at(split(text));
+        let speaker = || format!("the text of {}", quoted(name));
         if before.len() <= window {
+            let reason = Reason::unasked("of speakers with too little text for a window", "lower `window`");
+            account.count(Unit::Tokens, text.len() as u64, 0);
+            account.leave_out(Unit::Tokens, text.len() as u64, reason, speaker);
             continue;
         }
+        let covered = |text: &[char]| {
+            text.len()
+                .checked_sub(window + 1)
+                .map_or(0, |rest| window + 1 + rest / stride * stride.min(window + 1))
+        };
+        let used = covered(before) + covered(after);
+        account.count(Unit::Tokens, text.len() as u64, used as u64);
+        account.leave_out(
+            Unit::Tokens,
+            (text.len() - used) as u64,
+            Reason::known("between or after the windows"),
+            speaker,
+        );
         for (part, text) in [(&mut train, before), (&mut test, after)] {
             for sample in text.windows(window + 1).step_by(stride) {
                 part.tokens.extend(sample[..window].iter().map(token));
@@ -132,7 +152,7 @@ fn load(options: &Options, path: &Path) -> Result<DataSet, OptionError> {
         classes: std::iter::once("<unknown>".to_owned()).chain(letters.iter().cloned()).collect(),
         tokens: Names::of_tokens(letters.iter().map(String::as_str)),
     };
-    Ok(DataSet { names, ..DataSet::new(shape, samples(train), samples(test)) })
+    Ok(DataSet { names, ..DataSet::new(shape, samples(train), samples(test)) }.with_account(Some(account)))
 }
 
 /// Everybody in order of appearance, with all that they say; lines keep their breaks.

@@ -161,7 +161,7 @@ fn profile(
     )?;
     if let Some(Some(profile)) = part.outputs.first().and_then(|at| profiles.get_mut(*at)) {
         if listed.is_empty() {
-            part.check_classes(&labels, splits.len())?;
+            part.check_classes(&labels, splits.len(), options)?;
         }
         profile.add_absent_labels(&labels);
     }

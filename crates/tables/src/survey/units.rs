@@ -5,7 +5,6 @@ use crate::cell::date::EXCEL_1970;
 use crate::cell::{Missing, Record};
 use crate::error::{Result, TableError, quoted};
 use hcddl_data::dataset::unit::{RecordKeys, group_key};
-use std::collections::BTreeMap;
 
 impl Part {
     pub(crate) fn time_of(&self, record: &Record, missing: &Missing, day_first: Option<bool>) -> Result<f64> {
@@ -27,11 +26,7 @@ impl Part {
 
     /// Gives all rows of a group the time of its first.
     pub(crate) fn align_times(&mut self) {
-        let mut firsts = BTreeMap::new();
-        for (unit, time) in self.units.iter().zip(&self.times) {
-            firsts.entry(*unit).and_modify(|first| *first = time.min(*first)).or_insert(*time);
-        }
-        self.times.iter_mut().zip(&self.units).for_each(|(time, unit)| *time = firsts[unit]);
+        hcddl_data::dataset::holdout::align_times(&mut self.times, &self.units);
     }
 
     pub(crate) fn unit_of(

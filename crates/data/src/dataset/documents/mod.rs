@@ -50,6 +50,10 @@ pub struct Fields {
     /// New text needs no group.
     #[serde(skip)]
     pub group: Option<String>,
+    #[serde(skip)]
+    pub owner: Option<String>,
+    #[serde(skip)]
+    pub time: Option<String>,
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub assistant_only: bool,
     #[serde(skip)]

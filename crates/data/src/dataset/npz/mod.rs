@@ -6,6 +6,7 @@ use super::files::{given, wrong};
 use super::readers::{self, Readers};
 use super::samples::Owners;
 use super::{BuildData, DataContext, DataSet, Features, Labels, Normalise, Samples};
+use crate::dataset::account::{Account, Reason, Unit};
 use crate::shape::DataShape;
 use array::{Array, NoClasses, Numbers};
 use hcddl_domain::{Choice, OptionError, Row, Tables, options};
@@ -176,7 +177,28 @@ fn load(choice: &Choice, _: &dyn Tables, context: &DataContext) -> Result<DataSe
         let owners = owners(&mut archive, &path, name, train.len())?;
         train = train.owned_by(owners);
     }
-    Ok(DataSet { notes, ..DataSet::new(shape, train, samples(test)) })
+    Ok(DataSet { notes, ..DataSet::new(shape, train, samples(test)) }
+        .with_account(Some(account(archive.names(), options))))
+}
+
+fn account(arrays: Vec<String>, options: Options) -> Account {
+    let (Options { x_train, y_train, x_test, y_test, owner, .. }, mut account) =
+        (options, Account::default());
+    for name in arrays {
+        let is_used =
+            [&x_train, &y_train, &x_test, &y_test].contains(&&name) || owner.as_ref() == Some(&name);
+        account.count(Unit::Arrays, 1, is_used.into());
+        if !is_used {
+            account.leave_out_named(
+                Unit::Arrays,
+                &name,
+                Reason::known("that no option names"),
+                String::new(),
+            );
+        }
+    }
+    account.test_on(Unit::Arrays, [x_test, y_test]);
+    account
 }
 
 /// Who each of so many samples comes from; names are the numbers, in ascending order.
