@@ -22,7 +22,7 @@ fn out_of_memory(bytes: usize) -> ! {
     unsafe extern "C" {
         safe fn _exit(code: std::ffi::c_int) -> !;
     }
-    let next = "raise the limit, or use fewer threads or a smaller model or dataset; `hcddl check` estimates the need";
+    let next = "raise the limit, use fewer threads, set `model.recompute` for a pretrained model, or use a smaller model or dataset; `hcddl check` estimates the need";
     _ = writeln!(
         std::io::stderr(),
         "error: cannot allocate {} MB more of memory; {next}",

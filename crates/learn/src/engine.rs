@@ -241,7 +241,7 @@ impl Engine {
             .is_some_and(|header| header["__metadata__"][crate::safetensors::DESCRIPTION].is_null());
         let copies = refit::copies(plan, &data)?;
         let tensors = if copies > 1 { with_scored_copy(&network.tensors()) } else { network.tensors() };
-        let mut start = Pretrained::continuing(plan, record.zip(description.as_ref()), &tensors)?;
+        let mut start = Pretrained::continuing(plan, record.zip(description.as_ref()), &tensors, behaviour)?;
         start.warnings.extend(untrained.into_iter().filter(|_| plan.init_from.is_none()));
         start.warnings.extend(
             network

@@ -30,11 +30,12 @@ impl Pretrained {
         plan: &LearningPlan,
         both: Option<(Record, &Description)>,
         tensors: &Tensors,
+        behaviour: hcddl_domain::behaviour::Behaviour,
     ) -> Result<Self, LearnError> {
         let path = plan.init_from.as_deref();
         let Some((record, new)) = both else { return Self::load(path, tensors, &Alignment::default()) };
         let differences = record.compare(new, plan).map_err(|error| LearnError::at("init_from", error))?;
-        let alignment = Alignment::new(&record.description, new, tensors);
+        let alignment = Alignment::new(&record.description, new, tensors, behaviour);
         Ok(Self {
             warnings: differences
                 .iter()

@@ -245,8 +245,8 @@ pub fn ensure_simulation(plan: &Plan, learner: &dyn Learner, registry: &Registry
 fn ensure(bytes: u64, what: &str, learner: &dyn Learner) -> Result<(), OptionError> {
     hcddl_learn::memory::ensure(bytes, what).map_err(|mut error| {
         if learner.capabilities().pretrained.is_some() {
-            error.hint +=
-                "; a lower `dataset.length` or `model.lora.rank`, `model.recompute: true` and `model.quantise` save memory";
+            let first = "`model.recompute: true` saves memory and keeps the result; `model.quantise` and a lower `dataset.length` or `model.lora.rank` save more; otherwise ";
+            error.hint.insert_str(0, first);
         }
         error
     })

@@ -90,6 +90,10 @@ pub fn memory(plan: &Plan, learner: &dyn Learner, registry: &Registry) -> Option
     let own: Vec<NodeId> = nodes(plan).filter(|node| plan.nodes[node.index()].host == host).collect();
     let data: u64 = own.iter().map(|node| usage.needs.data(*node)).sum();
     let smaller = usage.smaller(&own, ram.saturating_sub(SYSTEM_BYTES + data));
+    let can_recompute = learner.capabilities().pretrained.is_some()
+        && plan.learning.model.options.get("recompute").is_none_or(|is_set| is_set != true)
+        && plan.learning.model.options.get("train").is_none_or(|part| part != "head");
+    let smaller = if can_recompute { format!("`model.recompute: true`, or {smaller}") } else { smaller };
     let larger = RAM
         .iter()
         .find(|(_, ram)| *ram >= need)

@@ -194,8 +194,8 @@ impl Recipe {
 
     fn for_language(clients: usize, rows: usize, outline: &Outline, options: &InitOptions) -> Self {
         let epoch = rows.div_ceil(clients * BATCH);
-        // Few chats are usually answers to be learned by heart, and averaging dilutes what only one client knows.
-        let is_few = matches!(outline, Outline::Chats | Outline::Pairs(_)) && epoch <= 20;
+        // Few records are usually answers to be learned by heart, and averaging dilutes what only one client knows.
+        let is_few = *outline != Outline::Plain && epoch <= 20;
         let (steps, rate) = if is_few { (80, 0.001) } else { (epoch.clamp(10, 2000), 0.0003) };
         let rounds = if is_few { 20 } else { 10 };
         let lora =

@@ -6,6 +6,7 @@ use crate::data::table::TableSchema;
 use crate::description::Description;
 use crate::model::mlp;
 use crate::safetensors::Tensors;
+use hcddl_domain::behaviour::{Behaviour, Legacy};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// A new class starts this far below the mean logit of the known ones, so it is never predicted before it is trained.
@@ -47,7 +48,7 @@ impl<T: Ord> Names<T> {
 
 impl Alignment {
     /// `tensors` are those of the new model.
-    pub fn new(old: &Description, new: &Description, tensors: &Tensors) -> Self {
+    pub fn new(old: &Description, new: &Description, tensors: &Tensors, behaviour: Behaviour) -> Self {
         let (mut all, mut first) = (Self::default(), tensors.iter());
         let (was, is) = (&old.signature, &new.signature);
         if let (Preprocessing::Table(was), Preprocessing::Table(is)) = (&was.preprocessing, &is.preprocessing)
@@ -90,7 +91,16 @@ impl Alignment {
             .unwrap_or(tensors.len());
         all.add(&classes, tensors.get(head), usize::from, Some(0.0), "classes");
         if let Some(bias) = tensors.get(head + 1).filter(|(_, shape)| shape.len() == 1) {
-            all.add(&classes, Some(bias), |_| 0, Some(NEW_CLASS_LOGIT), "classes");
+            // The small steps of fine-tuning would never make that up. The mean logit is not the largest either.
+            let is_tuned =
+                crate::model::pretrained::is_named(&new.model) && !behaviour.has(Legacy::DistantNewClasses);
+            all.add(
+                &classes,
+                Some(bias),
+                |_| 0,
+                Some(if is_tuned { 0.0 } else { NEW_CLASS_LOGIT }),
+                "classes",
+            );
         }
         all
     }
