@@ -232,6 +232,14 @@ impl Engine {
             data.table_schema().map(|schema| schema.class_weights().to_vec()).unwrap_or_default();
         let is_weighted =
             plan.split.is_none() && !plan.overlap && !behaviour.has(Legacy::WeightedProbabilities);
+        // A network that fits its rows closely follows a weighted loss only in part, so its probabilities could not be corrected.
+        if is_weighted && dataset.choice.options.get("class_weights").is_some_and(|rule| rule.is_string()) {
+            network.class_shifts = network
+                .class_weights
+                .iter()
+                .map(|weight| hcddl_domain::math::ln((*weight).into()) as f32)
+                .collect();
+        }
         let description = Description::of(&network, &written, &dataset.choice, behaviour, &data, tables)
             .map(|own| own.correcting_weights(is_weighted));
         let is_undescribed = plan

@@ -196,7 +196,7 @@ impl Recipe {
                 noted("balanced_accuracy", "chosen on the validation rows; `f1` gives fewer false alarms"),
             ));
         } else if share < RARE {
-            self.dataset.push(("class_weights", noted("sqrt", "rare classes count more in training")));
+            self.dataset.push(("class_weights", noted("sqrt", "rare classes count more in decisions")));
         }
     }
 }

@@ -27,6 +27,8 @@ pub struct Network {
     frozen_len: usize,
     /// Factors on the gradient of each class's samples; empty for none. Reported losses are not weighted.
     pub(crate) class_weights: Vec<f32>,
+    /// If any, these are taken off the logits instead (A. Menon et al.: Long-tail learning via logit adjustment, 2021).
+    pub(crate) class_shifts: Vec<f32>,
     /// It computes in place of the chain, which then only has its sizes.
     pretrained: Option<Box<dyn PretrainedModel>>,
 }
@@ -150,6 +152,7 @@ impl Network {
             drawn,
             frozen_len: 0,
             class_weights: Vec::new(),
+            class_shifts: Vec::new(),
             pretrained: None,
         }
     }
@@ -425,6 +428,12 @@ impl Network {
         let mut loss = self.loss.apply(isa, outputs, &batch.targets, self.chain.output_len(), delta);
         if let Some(custom) = self.layers().last().and_then(Layer::custom_loss) {
             loss.sum = custom.apply(outputs, &batch.targets, delta) * loss.count as f64;
+        } else if !self.class_shifts.is_empty() && self.loss == Loss::CrossEntropy {
+            let shifted = Vec::from_iter(
+                outputs.iter().zip(self.class_shifts.iter().cycle()).map(|(logit, shift)| logit - shift),
+            );
+            loss.sum = self.loss.apply(isa, &shifted, &batch.targets, self.chain.output_len(), delta).sum;
+            return loss;
         }
         if let (Targets::Classes(classes), [_, ..]) = (&batch.targets, &self.class_weights[..]) {
             for (row, class) in delta.chunks_exact_mut(self.class_weights.len()).zip(classes) {

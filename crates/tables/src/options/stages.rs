@@ -78,7 +78,8 @@ pub(crate) struct AgreeOptions {
     pub classes: Vec<Scalar>,
     /// The one of two classes that F1 and the decision threshold refer to. It becomes the second. Default: the second.
     pub positive: Option<Scalar>,
-    /// Factors on the training loss: a mapping from classes, `balanced` (inverse frequencies) or `sqrt` (their square roots).
+    /// How much each class counts in decisions. `balanced` (inverse frequencies) and `sqrt` (their square roots) adjust the logits,
+    /// and a mapping from classes gives factors on the training loss. Predicted probabilities are corrected for both.
     pub class_weights: Option<ClassWeights>,
     /// Encodes each numeric column by up to so many piecewise-linear quantile bins, beside a clipped value that is scaled by
     /// median and interquartile range.
