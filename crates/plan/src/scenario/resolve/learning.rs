@@ -39,7 +39,7 @@ pub(super) fn resolve(
         {
             cx.without_effect(&format!("training.nodes.{name}.{key}"), why);
         }
-    } else if gradients {
+    } else if gradients && !file.evaluation.baselines {
         let why = match topology.is_peer_graph() {
             true => "`peers.algorithm` uses plain gradients and its own step size",
             false => "workers send plain gradients, and the server's optimiser takes the step",
