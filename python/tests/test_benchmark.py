@@ -8,6 +8,7 @@ import math
 import re
 import shutil
 import subprocess
+import sys
 
 import pytest
 import yaml
@@ -244,3 +245,13 @@ def test_the_benchmark_has_every_algorithm_with_one_model(scenarios):
     done = hcddl.study(study, set=sets, check=True)
     assert not [note for note in json.loads((done.dir / "outline.json").read_text())["notes"] if "edge" not in note]
     assert done.runs["time_to_target_s"].null_count == 0
+
+
+def test_python_is_set_up_only_for_the_methods_that_need_it(tmp_path, monkeypatch):
+    monkeypatch.setenv("HOME", str(tmp_path))
+    hosts = tmp_path / "hosts.ini"
+    hosts.write_text("".join(f"h{at} ansible_connection=local hcddl_address=127.0.0.1\n" for at in range(2)))
+    scenario = {"topology": "flat(1)", "model": "softmax", "training": {"rounds": 2}}
+    study = {"scenario": scenario, "axes": {"tiers.global.policy": ["fedavg", "mifa"]}, "seeds": {"repeats": 1}}
+    done = hcddl.study(study, on=hcddl.Devices(hosts, python=sys.executable), out=tmp_path / "out")
+    assert done.runs["commits"].to_pylist() == [2, 2]

@@ -21,7 +21,7 @@ pub struct DoctorArgs {
     /// Group of hosts to use [default: pool if there is one, else all]
     #[arg(long, value_name = "GROUP", requires = "hosts")]
     group: Option<String>,
-    /// Use only these comma-separated hosts and groups; a leading ! excludes one
+    /// Use only the hosts that match this pattern of Ansible
     #[arg(short, long, value_name = "HOSTS", requires = "hosts")]
     limit: Option<String>,
     /// SSH user for hosts without `ansible_user`

@@ -95,7 +95,7 @@ pub struct DeviceArgs {
     /// Deploy each run as processes on this machine, with the scenario's network and devices emulated
     #[arg(long, conflicts_with_all = CLUSTER_FLAGS, conflicts_with_all = ["inventory", "python", "ship"], help_heading = DEVICES)]
     local: bool,
-    /// Use only these comma-separated hosts and groups; a leading ! excludes one
+    /// Use only the hosts that match this pattern of Ansible
     #[arg(short, long, value_name = "HOSTS", requires = "inventory", help_heading = DEVICES)]
     limit: Option<String>,
     /// SSH user for hosts without `ansible_user`

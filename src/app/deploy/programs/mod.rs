@@ -1,7 +1,7 @@
 //! Gives each host a program that runs on it.
 
 pub(super) mod catalogue;
-pub(super) mod python;
+pub(crate) mod python;
 mod uploads;
 
 use super::{Connection, Hosts, Programs, PythonOptions, block_on};

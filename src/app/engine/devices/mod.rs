@@ -6,6 +6,7 @@ mod result;
 pub use emulation::{check, emulate};
 
 use super::{Sink, Work};
+use crate::app::deploy::programs::python;
 use crate::app::deploy::{self, Connection, Hosts, InventoryOptions, Programs, RunOptions, StartOptions};
 use crate::app::{Context, Ending, Event, Scenario, Usage, session};
 use anyhow::Context as _;
@@ -78,6 +79,10 @@ pub(super) fn run(
     let study = work.study;
     work.runs.sort_by_key(|run| turn(*run, study.runs_of_setting()));
     let inner = without_repeats(cx, &study.warnings);
+    let mut has_python = false;
+    for run in (0..study.runs).step_by(study.runs_of_setting() as usize) {
+        has_python = has_python || !python::modules(&session::of_study_run(study, run, &inner)?)?.is_empty();
+    }
     for (index, run) in work.runs.iter().copied().enumerate() {
         let session = session::of_study_run(study, run, &inner)?;
         emulation::announce(&inner, &session);
@@ -87,14 +92,15 @@ pub(super) fn run(
         if !cx.wants_progress() {
             cx.step("deploying", &format!("{} of {}: run {run} ({levels})", index + 1, work.runs.len()));
         }
+        let mut programs = options.programs.clone();
+        // These options are then meant for the study's other methods.
+        if has_python && python::modules(&session)?.is_empty() {
+            programs.python = deploy::PythonOptions::default();
+        }
         let start = StartOptions {
             connection: options.connection.clone(),
             out: Some(dir),
-            ..StartOptions::new(
-                Scenario::text(session.effective()?),
-                options.hosts.clone(),
-                options.programs.clone(),
-            )
+            ..StartOptions::new(Scenario::text(session.effective()?), options.hosts.clone(), programs)
         };
         let deployed = deploy::start(&inner, &start);
         if cx.token.is_cancelled() {
