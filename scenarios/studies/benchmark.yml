@@ -1,6 +1,5 @@
 # hcddl study scenarios/studies/benchmark.yml
-# It needs the hcddl that pip installs. For the full form, add:
-#   --set dataset=fashion_mnist --set topology.workers=40 --set training.target_accuracy=0.8 --out runs/full
+# It needs the hcddl that pip installs. docs/benchmark.md has the results, and the command for the full form.
 study: benchmark
 question: Which method reaches the target first under which condition?
 scenario:
@@ -21,18 +20,18 @@ axes:
     MIFA: {tiers.global.policy: mifa, tuned: {tiers.global.policy.rate: [1, 2, 4]}}
     SAFA: {tiers.global.policy: safa, tuned: {tiers.global.policy.quota: [2, 4, 8]}}
     FedAT: {tiers.global.policy: fedat, tuned: {tiers.global.policy.tiers: [2, 3, 4]}}
-    FedCompass: {tiers.global.policy: fedcompass, tuned: {tiers.global.policy.most: [3, 5, 10]}}
+    FedCompass: {tiers.global.policy: fedcompass, tuned: {tiers.global.policy.most: [5, 10, 20]}}
     FedAsync: {tiers.global.policy: fedasync, tuned: {tiers.global.policy.alpha: [0.25, 0.5, 1]}}
     ASO-Fed: {tiers.global.policy: aso_fed, tuned: {tiers.global.policy.prox: [0, 0.01, 0.1]}}
-    FedBuff: {tiers.global.policy: fedbuff, tuned: {tiers.global.policy.k: [2, 4, 8]}}
+    FedBuff: {tiers.global.policy: fedbuff, tuned: {tiers.global.policy.k: [4, 8, 16]}}
     CA²FL: {tiers.global.policy: ca2fl, tuned: {tiers.global.policy.rate: [0.1, 0.3, 1]}}
     FADAS: {tiers.global.policy: fadas, tuned: {tiers.global.policy.rate: [0.01, 0.03, 0.1]}}
     FedAC: {tiers.global.policy: fedac, tuned: {tiers.global.policy.rate: [0.01, 0.03, 0.1]}}
-    Port: {tiers.global.policy: port, tuned: {tiers.global.policy.size: [2, 4, 8]}}
+    Port: {tiers.global.policy: port, tuned: {tiers.global.policy.size: [4, 8, 16]}}
     Pisces: {tiers.global.policy: pisces, tuned: {tiers.global.policy.concurrency: [8, 12, 16]}}
     HierFAVG: {topology.local_servers: 4, tiers.global.policy: hierfavg, tiers.local.policy: hierfavg, tuned: {tiers.local.policy.kappa2: [1, 2, 4]}}
     MTGC: {topology.local_servers: 4, tiers.global.policy: mtgc, tiers.local.policy: mtgc, tuned: {tiers.local.policy.group_rounds: [1, 2, 4]}}
-    Async-HFL: {topology.local_servers: 4, tiers.global.policy: async_hfl, tiers.local.policy: async_hfl, tuned: {tiers.local.policy.arrivals: [4, 8, 16]}}
+    Async-HFL: {topology.local_servers: 4, tiers.global.policy: async_hfl, tiers.local.policy: async_hfl, tuned: {tiers.local.policy.arrivals: [2, 4, 8]}}
     Async tree: {topology.local_servers: 4, tiers.global.policy: fedasync, tiers.local.policy: fedasync, tuned: {tiers.global.policy.alpha: [0.25, 0.5, 1]}}
   condition:
     LAN: {injections: []}
@@ -44,6 +43,6 @@ axes:
       injections: [{where: global, add: 25ms}, {where: lan, add: "lognormal(30ms, 0.8)"}]
       traces: [{where: workers, bandwidth: {name: random_walk, min: 1Mbps, max: 20Mbps}}]
     IID: {partition: iid}
-  training.optimizer.learning_rate: [0.3, 1, 3]
+  training.optimizer.learning_rate: [0.5, 1, 2, 4]
 tuned: [training.optimizer.learning_rate]
-seeds: {repeats: 10, tuning: 2}
+seeds: {repeats: 20, tuning: 2}
