@@ -5,6 +5,7 @@ mod deployed;
 mod long_jobs;
 mod records;
 mod refusals;
+mod safeguards;
 mod simulated;
 mod starts;
 mod studies;

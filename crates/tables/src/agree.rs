@@ -276,7 +276,7 @@ impl Agree for Agreement {
             return Err(TableError::new(
                 "min_count",
                 message,
-                "lower it, remove `group`, or write the `schema`",
+                "lower `min_count`, remove `group`, or write the `schema`",
             ));
         }
         if self.schema.features.is_empty() {

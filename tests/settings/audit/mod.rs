@@ -20,6 +20,7 @@ mod resume;
 mod scores;
 mod sensitivity;
 mod study;
+mod subtraction;
 mod text;
 mod traffic;
 

@@ -41,8 +41,9 @@ features:
   - chance: 0.4
     of:
       sites: {sets: [sites=sites, 'deploy.data=<local|push>']}
+      owners: {sets: [dataset.owner=home, partition=natural]}
   - chance: 0.5
     of:
       DP-SGD: {sets: ['training.privacy={max_grad_norm: 1, noise_multiplier: 1}', evaluation.noise_multiplier=0]}
-      best round: {sets: [dataset.validation=0.2, evaluation.keep=best]}
+      best round: {sets: [dataset.validation=0.2, 'dataset.time=<null|day>', evaluation.keep=best]}
       restart: {sets: ['faults={detection: 5ms, events: [{at: 12ms, crash: NODE}, {at: 40ms, restart: NODE}]}']}
