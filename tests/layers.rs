@@ -98,6 +98,7 @@ const LAYERS: [(&str, &[&str]); 28] = [
             "invert",
             "slices",
             "tally",
+            "trial",
             "capability",
             "columns",
             "plan",

@@ -389,6 +389,9 @@ pub(super) fn finish(
     let further_models = std::mem::take(&mut recorder.further_models);
     result.record.warnings.splice(..0, recorder.close_files()?);
     super::collapse::review(dir.path(), plan, &mut result.record, || learner.classes());
+    if let Some(values) = result.model.values() {
+        hcddl_report::run::series::add_trial(learner, values, &mut result.record);
+    }
     let save = |file: &str, values: &[f32]| save_model(dir, file, learner, values, &result.record);
     for (name, model) in &further_models {
         save(&file::further_model(name), model.values().unwrap_or_default())?;

@@ -113,6 +113,9 @@ pub enum Legacy {
     UncheckedLabels,
     /// A pretrained model's new class starts as far below the known ones as that of a built-in model.
     DistantNewClasses,
+    /// A log has neither held states nor attributes, a counter's zeros are readings, InfluxDB's tables have the first header, and a
+    /// detector knows no routines and no lasting changes.
+    PlainLogs,
 }
 
 impl Legacy {
@@ -159,6 +162,7 @@ impl Legacy {
             | Self::OwnersWithoutRows
             | Self::UncheckedLabels
             | Self::DistantNewClasses
+            | Self::PlainLogs
             | Self::DeadlineTakesGradients
             | Self::TargetsCountCommits => Revision::FIFTH,
         }

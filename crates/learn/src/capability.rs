@@ -251,6 +251,12 @@ pub trait Scoring {
         Vec::new()
     }
 
+    /// What a detector with this threshold finds of faults that are planted into the test rows.
+    #[doc(hidden)]
+    fn trial(&self, _model: &[f32], _threshold: f64) -> Option<crate::trial::Trial> {
+        None
+    }
+
     /// The name of a node's site, if it is one.
     fn site_name(&self, _node: NodeId) -> Option<&str> {
         None

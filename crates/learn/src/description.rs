@@ -12,7 +12,9 @@ use serde_json::Value;
 
 /// The only key of the metadata: several would be written in a random order.
 pub(crate) const KEY: &str = "hcddl";
-pub(crate) const FORMAT: u64 = 3;
+pub(crate) const FORMAT: u64 = 4;
+/// Format 4 adds only corrected probabilities, routines and kinds of column.
+const FORMAT_WITHOUT_ROUTINES: u64 = 3;
 /// Format 3 adds only the adaptation of logs, so other models stay readable for 0.3.0.
 const FORMAT_WITHOUT_ADAPTATION: u64 = 2;
 
@@ -31,6 +33,7 @@ impl Description {
     pub(crate) fn correcting_weights(mut self, are_applied: bool) -> Self {
         if let Preprocessing::Table(schema) = &mut self.signature.preprocessing {
             schema.reading.corrects_weights = are_applied && !schema.class_weights.is_empty();
+            self.format = if schema.reading.corrects_weights { FORMAT } else { self.format };
         }
         self
     }
@@ -54,8 +57,11 @@ impl Description {
                 model.options.entry(key).or_insert_with(|| property["default"].clone());
             }
         }
-        let adapts = data.table_schema().is_some_and(|schema| schema.adapts());
-        let format = if adapts { FORMAT } else { FORMAT_WITHOUT_ADAPTATION };
+        let format = match data.table_schema() {
+            Some(schema) if schema.has_routines() || !schema.reading.held.is_empty() => FORMAT,
+            Some(schema) if schema.adapts() => FORMAT_WITHOUT_ROUTINES,
+            _ => FORMAT_WITHOUT_ADAPTATION,
+        };
         Some(Self { format, model, signature: Signature::of(data, dataset, behaviour)? })
     }
 }

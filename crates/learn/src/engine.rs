@@ -19,6 +19,7 @@ mod private;
 mod refit;
 mod scoring;
 mod sliced;
+mod trial;
 
 use super::augment::Pipeline;
 use super::batch::Batch;

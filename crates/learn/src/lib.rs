@@ -43,6 +43,8 @@ pub mod split;
 pub mod tables;
 pub mod tally;
 pub mod team;
+#[doc(hidden)]
+pub mod trial;
 
 use capability::Capabilities;
 pub use halves::{HalfSizes, LastSizes};

@@ -35,8 +35,18 @@ pub(crate) fn columns(record: &RunRecord) -> Vec<&str> {
     let first = record.objective.as_ref().map(|objective| objective.score().name);
     first
         .into_iter()
-        .chain(BUILT_IN.iter().map(|score| score.name).filter(|name| Some(*name) != first))
+        .chain(
+            BUILT_IN
+                .iter()
+                .map(|score| score.name)
+                .filter(|name| Some(*name) != first && !misleads(record, name)),
+        )
         .collect()
+}
+
+/// Even "no change" has an R² near 1 on a slow sensor.
+pub(crate) fn misleads(record: &RunRecord, metric: &str) -> bool {
+    Score::of(metric).name == "r2" && record.value(REFERENCES[0]).is_some()
 }
 
 /// A table whose first column holds names.
@@ -145,14 +155,20 @@ pub fn doubts(record: &RunRecord) -> Vec<String> {
 
 /// A good total may only show that the sites differ from each other.
 fn of_sites(details: &EvaluationSummary) -> Option<String> {
+    let is_forecast = details.sites.iter().any(|site| site.metrics.contains_key(REFERENCES[0]));
     let is_trivial = |site: &&SiteSummary| {
+        let score = |metric: &str| site.metrics.get(metric);
         site.test_samples >= JUDGED_SAMPLES_MIN
-            && [("r2", 0.0), ("auroc", 0.5)]
-                .iter()
-                .any(|(metric, trivial)| site.metrics.get(*metric).is_some_and(|score| score <= trivial))
+            && match is_forecast {
+                true => score("mae") >= score(REFERENCES[0]) && score("mae").is_some(),
+                false => [("r2", 0.0), ("auroc", 0.5)]
+                    .iter()
+                    .any(|(metric, trivial)| score(metric).is_some_and(|score| score <= trivial)),
+            }
     };
     let names = Vec::from_iter(details.sites.iter().filter(is_trivial).map(|site| &site.name));
-    (!names.is_empty()).then(|| format!("at {}, the model is no better than a constant of that site; `evaluation.baselines` shows what a site can do alone", listed(&names, 5)))
+    let rival = if is_forecast { "\"no change\"" } else { "a constant of that site" };
+    (!names.is_empty()).then(|| format!("at {}, the model is no better than {rival}; `evaluation.baselines` shows what a site can do alone", listed(&names, 5)))
 }
 
 fn of_noisy_scores(record: &RunRecord, details: &EvaluationSummary) -> Option<String> {
@@ -221,6 +237,25 @@ pub(crate) fn sites(record: &RunRecord) -> Option<Grid> {
         "The federated model on each site's test samples"
     };
     grid(caption, "site", &columns, &rows)
+}
+
+pub(crate) fn planted(record: &RunRecord) -> Option<Grid> {
+    let trial = record.trial.as_ref()?;
+    let time = |seconds: f64| hcddl_learn::data::table::log::duration((seconds * 1e6).round() as i64);
+    let rows = Vec::from_iter(trial.faults.iter().map(|own| {
+        let delay = own.delay_s.map(|delay| if delay > 0.0 { time(delay) } else { "none".to_owned() });
+        let size = own.size.map(|size| format!("{size} std"));
+        (
+            own.kind.clone(),
+            vec![size, Some(time(own.length_s)), Some(format!("{} of {}", own.found, own.planted)), delay],
+        )
+    }));
+    grid(
+        &format!("In its test rows, the model {trial}"),
+        "planted fault",
+        &["size", "length", "found", "median delay"],
+        &rows,
+    )
 }
 
 pub(crate) fn confusion(caption: &str, classes: &[String], matrix: &[Vec<u64>]) -> Option<Grid> {

@@ -80,6 +80,7 @@ pub fn brief(record: &RunRecord) -> String {
     let mut text = format!("{record}{end}\n\n");
     text.extend(rows.iter().map(|(name, value)| format!("  {name:width$}  {value}\n")));
     text.push('\n');
+    text.extend(scores::planted(record).as_ref().map(grid));
     text.extend(scores::baselines_by_site(record).next().map(|verdict| format!("{}.\n", verdict.caption)));
     text.extend(
         record
@@ -105,6 +106,7 @@ const ROWS_SHOWN: usize = 24;
 fn evaluation(record: &RunRecord, details: &EvaluationSummary) -> String {
     let grids = [
         scores::confusion("Confusion matrix", &details.classes, &details.confusion_matrix),
+        scores::planted(record),
         scores::sites(record),
         scores::baselines_by_site(record).next(),
         scores::baselines_overall(record),
@@ -138,7 +140,10 @@ fn results(record: &RunRecord) -> Table {
         let is_named =
             Some(name) == named || record.target.as_ref().is_some_and(|target| target.metric == *name);
         // Values of single nodes are in metrics.csv: a table of a thousand peers helps nobody.
-        let is_detail = name.ends_with("_noise_std") || name.contains('[') || name.contains(WORST_SITE);
+        let is_detail = name.ends_with("_noise_std")
+            || name.contains('[')
+            || name.contains(WORST_SITE)
+            || scores::misleads(record, name);
         if is_named || !is_detail && OVERHEADS.iter().all(|(metric, _)| metric != name) {
             let text = if is_named || order.contains(&name.as_str()) {
                 hcddl_plan::measure::score::text(*value)

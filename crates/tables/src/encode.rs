@@ -61,6 +61,8 @@ struct Column<'a> {
     absent: f32,
     padded: Tally,
     far: Tally,
+    /// The rows in which a counter reads 0; `None` for another column.
+    dropouts: Option<Tally>,
     suffix: Suffix,
 }
 
@@ -79,6 +81,7 @@ impl<'a> Encoder<'a> {
     pub fn new(schema: &'a TableSchema, file: &'a TableFile) -> Result<Self> {
         let column = |feature: &'a Feature| {
             let (at, encoding) = (file.require(&feature.name)?, schema.encoding(feature));
+            let is_counter = schema.reading.counters.contains(&feature.name);
             let is_site = schema.reading.site_column.as_ref() == Some(&feature.name);
             Ok(Column {
                 feature,
@@ -88,7 +91,7 @@ impl<'a> Encoder<'a> {
                 categories: Lookup::new(&feature.categories),
                 ramps: encoding.ramps().collect(),
                 // Unusual values are what a detector is for.
-                usual: if schema.windowing().is_some_and(|how| how.layout == Layout::Summary) {
+                usual: if is_counter || schema.windowing().is_some_and(|how| how.layout == Layout::Summary) {
                     [f64::MIN, f64::MAX]
                 } else {
                     usual(feature, encoding)
@@ -99,6 +102,7 @@ impl<'a> Encoder<'a> {
                 absent: if is_site && file.lacks_site { 1.0 / feature.categories.len() as f32 } else { 0.0 },
                 padded: Tally::default(),
                 far: Tally::default(),
+                dropouts: is_counter.then(Tally::default),
                 suffix: Suffix::default(),
             })
         };
@@ -144,7 +148,9 @@ impl<'a> Encoder<'a> {
     pub fn finish(&self, quoting: Quoting) -> Result<Vec<String>> {
         self.check()?;
         let mut warnings = Vec::new();
-        for Column { feature, encoding, reader, unknown, without_site, padded, far, .. } in &self.columns {
+        for Column { feature, encoding, reader, unknown, without_site, padded, far, dropouts, .. } in
+            &self.columns
+        {
             let name = quoted(&feature.name);
             warnings.extend(quoting.place(unknown).map(|place| {
                 let place =
@@ -160,6 +166,9 @@ impl<'a> Encoder<'a> {
                 format!(
                     "the column {name} names no site in {rows}; fill it in, or distrust these predictions"
                 )
+            }));
+            warnings.extend(dropouts.as_ref().and_then(Tally::rows).map(|rows| {
+                format!("the column {name} is a running total, so its zeros count as missing ({rows}); `counters: []` keeps them")
             }));
             warnings.extend(quoting.place(padded).map(|place| {
                 format!("the column {name} has codes that differ from a category in leading zeros ({place}); they count as that category")
@@ -203,7 +212,12 @@ impl Column<'_> {
     #[inline]
     fn push_value(&mut self, cell: Cell<'_>, row: u64, missing: &Missing, to: &mut Vec<f32>) -> bool {
         let Feature { mean, std, fill, indicator, ref periods, .. } = *self.feature;
-        let read = self.reader.read(cell, row, missing);
+        let mut read = self.reader.read(cell, row, missing);
+        if let Some(dropouts) = &mut self.dropouts
+            && read.take_if(|value| *value == 0.0).is_some()
+        {
+            dropouts.add(row, "");
+        }
         if read.is_some_and(|value| value < self.usual[0] || value > self.usual[1]) {
             self.far.add(row, cell);
         }

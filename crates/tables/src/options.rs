@@ -360,6 +360,7 @@ impl TableOptions {
                 has_inexact_cells,
                 is_lossy: self.is_lossy(),
                 has_class_folders: self.log.class_folders,
+                has_one_header: self.is_plain_log(),
             },
             site_column: self.roles.site_column.clone(),
             is_exact: !has_inexact_cells,

@@ -38,7 +38,12 @@ pub fn gather_so_far(dir: &Path, is_running: bool, cx: &Context<'_>) -> anyhow::
     }
     label_models(dir, &gathered.record)?;
     if !is_running {
-        write_series(dir, &session, &gathered.record)?;
+        write_series(dir, &session, &mut gathered.record)?;
+        if gathered.record.trial.is_none()
+            && plan.learning.data.options.get("anomalies") == Some(&true.into())
+        {
+            cx.note("detector", "it was not tried on planted faults, which needs its test rows here; `hcddl sim` on a copy of them shows what it finds");
+        }
     }
     note_generators(&gathered, cx);
     crate::app::diagnosis::of_deployment(cx, dir);
@@ -111,13 +116,14 @@ pub fn clear_unless_begun(dir: &Path) -> std::io::Result<()> {
 }
 
 /// The figure of a log needs its rows, so there is none if these stay on the hosts.
-fn write_series(dir: &Path, session: &session::Session<'_>, record: &RunRecord) -> anyhow::Result<()> {
-    let text = || {
+fn write_series(dir: &Path, session: &session::Session<'_>, record: &mut RunRecord) -> anyhow::Result<()> {
+    let mut text = || {
         record.evaluation.as_ref()?.quantile.filter(|_| !session.plan.deploy.settings.has_data_on_hosts())?;
         let learner =
             session.learner().ok().filter(|learner| session.check_inputs(Some(learner.as_ref())).is_ok())?;
         let model =
             hcddl_learn::safetensors::load_trainable(&dir.join(file::MODEL), learner.as_ref()).ok()?;
+        hcddl_report::run::series::add_trial(learner.as_ref(), &model, record);
         hcddl_report::run::series::csv(learner.as_ref(), &model, record)
     };
     text()

@@ -10,6 +10,7 @@ use hcddl_learn::data::readers::{listed, quoted};
 use hcddl_learn::sites::subfolders;
 use hcddl_tables::expand;
 use hcddl_tables::log::{Outline, duration, outline};
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 type Entries = Vec<(&'static str, String)>;
@@ -28,7 +29,7 @@ const CLASSIFIER: &str = "
     - relu
     - linear(classes)";
 
-/// The files and the options for a folder of recordings for each class: windows are asked for, but no column to predict.
+/// The files and the options for a folder of recordings for each class, also at each site: windows are asked for, but no column to predict.
 pub(super) fn as_recordings(folder: &Path, options: &InitOptions) -> Option<(PathBuf, InitOptions)> {
     let has_task = options.label.is_some()
         || options.anomalies
@@ -36,10 +37,21 @@ pub(super) fn as_recordings(folder: &Path, options: &InitOptions) -> Option<(Pat
         || !options.targets.is_empty();
     let classes =
         subfolders(folder).ok().filter(|below| below.len() > 1 && options.window.is_some() && !has_task)?;
-    let files = expand(classes.values().next()?).ok()?;
     let mut options = InitOptions { label: Some("class".to_owned()), ..options.clone() };
     options.data_options.push("class_folders=true".to_owned());
-    Some((folder.join("*/*").with_extension(files[0].extension()?), options))
+    if let Ok(files) = expand(classes.values().next()?) {
+        return Some((folder.join("*/*").with_extension(files[0].extension()?), options));
+    }
+    let sites: Vec<_> = classes.values().map(|site| subfolders(site).ok()).collect::<Option<_>>()?;
+    let files = expand(sites[0].values().next()?).ok()?;
+    // A site with few recordings of a class would not reveal its name.
+    let names = BTreeSet::from_iter(sites.iter().flat_map(|classes| classes.keys()).map(|name| scalar(name)));
+    let found = [
+        format!("train=*/*.{}", files[0].extension()?.display()),
+        format!("classes=[{}]", Vec::from_iter(names).join(", ")),
+    ];
+    options.data_options.splice(..0, found);
+    Some((folder.to_owned(), options))
 }
 
 /// The dataset's options that follow from the times of its rows. Says what was recognised.

@@ -145,7 +145,7 @@ fn for_example(cx: &Context<'_>, example: Example, options: &InitOptions) -> any
 /// Loads the data through a draft of the scenario, which validates it and gives its size.
 fn for_data(cx: &Context<'_>, data: &Path, options: &InitOptions) -> anyhow::Result<String> {
     if let Some((pattern, options)) = logs::as_recordings(data, options) {
-        cx.note("label", "each subfolder is a class, and each file a recording");
+        cx.note("label", "each file is a recording, and its folder names its class");
         return for_data(cx, &pattern, &options);
     }
     let layout = Layout::of(data, options)?;

@@ -42,6 +42,8 @@ features:
       best round: {sets: [dataset.validation=0.2, evaluation.keep=best]}
       frozen: {excludes: [classes], sets: [dataset.adapt=false]}
       baselines: {sets: [evaluation.baselines=true]}
+      counter: {excludes: [classes], sets: ['dataset.counters=[temp]']}
+      held state: {sets: ['dataset.held=[temp]']}
   - chance: 0.25
     of:
       secure aggregation: {sets: ['tiers.TIER.secure={scheme: <pairwise|coded>, threshold: 0.6}']}

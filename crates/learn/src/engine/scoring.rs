@@ -121,6 +121,10 @@ impl Scoring for Engine {
         self.log_excerpts(model, threshold)
     }
 
+    fn trial(&self, model: &[f32], threshold: f64) -> Option<crate::trial::Trial> {
+        self.try_detector(model, threshold)
+    }
+
     fn tally(&self, model: &[f32], split: Split, part: usize, wanted: Statistics) -> Tally {
         self.tally_of(model, self.split(split), part, wanted)
     }

@@ -217,7 +217,8 @@ impl Tally {
             "balanced_accuracy" => largest.map(|_| 1.0 / sizes.len() as f64),
             "f1" if classes == 2 => sizes.get(&1).map(|positives| 2.0 * positives / (positives + all)),
             "f1" => Some(2.0 * largest? / (largest? + all) / sizes.len() as f64),
-            "r2" => Some(0.0),
+            // A forecast must beat "no change", which says nothing about a constant.
+            "r2" if self.references.is_empty() => Some(0.0),
             _ => None,
         }
     }

@@ -42,6 +42,9 @@ pub struct RunRecord {
     /// The objective of the model that a fine-tuning run began with.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub initial_score: Option<f64>,
+    /// Of a detector whose test rows were at hand.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub trial: Option<hcddl_learn::trial::Trial>,
     /// The last scores of a run that was cut short before it evaluated the saved model.
     #[serde(skip)]
     pub older_scores: Values,
@@ -132,6 +135,7 @@ impl RunRecord {
             unmeasured: Vec::new(),
             objective: None,
             initial_score: None,
+            trial: None,
             older_scores: Values::new(),
             evaluation: None,
             best: None,

@@ -24,7 +24,11 @@ pub(super) fn section(cx: &mut Cx<'_>) -> Option<Section> {
         .for_each(|caveat| section.text(format!("Note: {caveat}.")));
     scores::doubts(record).iter().for_each(|doubt| section.text(format!("Warning: {doubt}.")));
     let matrix = |caption: &str, counts: &[Vec<u64>]| scores::confusion(caption, &evaluation.classes, counts);
-    let mut grids = vec![scores::sites(record), matrix("Confusion matrix", &evaluation.confusion_matrix)];
+    let mut grids = vec![
+        scores::planted(record),
+        scores::sites(record),
+        matrix("Confusion matrix", &evaluation.confusion_matrix),
+    ];
     for site in evaluation.sites.iter().filter(|_| evaluation.sites.len() <= MATRICES_SHOWN) {
         grids.push(matrix(&format!("Confusion matrix at {}", site.name), &site.confusion_matrix));
     }

@@ -24,6 +24,12 @@ const TICKS: usize = 5;
 const TICK_STEPS: [u32; 10] = [1, 5, 15, 60, 300, 900, 3600, 3 * 3600, 6 * 3600, 12 * 3600];
 const DAY: f64 = 86_400.0;
 
+/// Tries a detector on planted faults.
+pub fn add_trial(learner: &dyn Learner, model: &[f32], record: &mut RunRecord) {
+    let both = learner.capabilities().scoring.zip(threshold_in(record.scores()));
+    record.trial = both.and_then(|(scoring, threshold)| scoring.trial(model, threshold));
+}
+
 /// The text of series.csv, if the model forecasts or detects anomalies.
 #[must_use]
 pub fn csv(learner: &dyn Learner, model: &[f32], record: &RunRecord) -> Option<String> {

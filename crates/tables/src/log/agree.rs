@@ -1,5 +1,6 @@
 //! The step, the window and the features that all sites of a log use.
 
+use super::Adaptation;
 use super::options::{STEPS_MAX, micros};
 use super::survey::LogSummary;
 use super::windowing::{Layout, LogTask, Windowing};
@@ -41,6 +42,8 @@ pub(crate) trait AgreeOnLog {
 
     fn task(&self, options: &TableOptions, step: i64) -> Result<LogTask>;
 
+    fn add_kinds(&mut self, logs: &[&LogSummary]);
+
     fn add_windows(&mut self, sites: &[Site<'_>], options: &TableOptions) -> Result<()>;
 }
 
@@ -74,6 +77,34 @@ impl AgreeOnLog for Agreement {
             ..feature
         });
         text
+    }
+
+    fn add_kinds(&mut self, logs: &[&LogSummary]) {
+        let (features, reading) = (&self.schema.features, &mut self.schema.reading);
+        let mut decide =
+            |key: &str, of: fn(&LogSummary) -> &Vec<String>, known: &mut Vec<String>, meaning: &str| {
+                // A site with few changes cannot tell.
+                let is_one = |name: &&String| {
+                    known.contains(name)
+                        || 2 * logs.iter().filter(|log| of(log).contains(name)).count() >= logs.len()
+                };
+                *known = features.iter().map(|feature| &feature.name).filter(is_one).cloned().collect();
+                let text = format!("{}: {meaning}; `{key}` changes that", listed(known, 10));
+                self.decisions
+                    .extend((!known.is_empty()).then(|| Decision { subject: key.to_owned(), text }));
+            };
+        decide(
+            "counters",
+            |log| &log.counters,
+            &mut reading.counters,
+            "running totals, whose increase is read, and whose 0 is a missing reading",
+        );
+        decide(
+            "held",
+            |log| &log.held,
+            &mut reading.held,
+            "logged when they change, so each value holds until the next",
+        );
     }
 
     fn task(&self, options: &TableOptions, step: i64) -> Result<LogTask> {
@@ -156,7 +187,10 @@ impl AgreeOnLog for Agreement {
         how.scales.push(how.unscaled());
         known.map_or(Ok(()), |known| how.inherit(known))?;
         self.decisions.push(Decision { subject: "windows".to_owned(), text: how.describe() });
-        self.schema.adaptation = options.adapts().then(Box::default);
+        self.schema.adaptation = options
+            .adapts()
+            .then(|| Box::new(Adaptation { has_routines: !options.is_plain_log(), ..Adaptation::default() }));
+        self.add_kinds(&logs);
         self.schema.windowing = Some(Box::new(how));
         Ok(())
     }

@@ -13,6 +13,7 @@ use crate::encode::apply::{Batcher, Decoding};
 use crate::error::{Result, TableError, Tally, quoted};
 use crate::options::Format;
 use crate::read::file::TableFile;
+use crate::read::format::attributes::is_history;
 use crate::read::format::long::{self, Long, Widening};
 use crate::schema::TableSchema;
 use crate::site_column::WithSiteColumn;
@@ -60,8 +61,10 @@ pub(crate) trait ApplyToLog {
 impl ApplyToLog for TableSchema {
     fn widen(&self, file: TableFile, format: &Format, is_stream: bool) -> Result<(TableFile, bool)> {
         let has = |name: &String| file.columns.find(name).is_some();
-        let Some(how) = self.windowing().filter(|_| !self.features.iter().all(|feature| has(&feature.name)))
-        else {
+        let Some(how) = self.windowing().filter(|how| {
+            how.long.is_some() && is_history(&file.header.names)
+                || !self.features.iter().all(|feature| has(&feature.name))
+        }) else {
             return Ok((self.with_site_column(file, format)?, false));
         };
         let kept: Vec<String> =
@@ -100,7 +103,7 @@ impl ApplyToLog for TableSchema {
         let (features, mut silent, mut has_repeats) = (self.channel_features(), BTreeSet::new(), false);
         let irregular = disorder.sorted(file, &mut clock, |(position, placed, record), clock| {
             let decoding = placed.and_then(|(number, stamp)| {
-                let new = || Device { resampler: Resampler::new(how, is_long), scale: None, late: 0, latest: None, standstill: Standstill::default(), phase: Phase::default() };
+                let new = || Device { resampler: Resampler::new(self, how, is_long), scale: None, late: 0, latest: None, standstill: Standstill::default(), phase: Phase::default() };
                 let (device, tick) = (devices.entry(number).or_insert_with(new), how.tick(stamp.time));
                 let is_late =
                     device.resampler.len() > 0 && tick < device.resampler.tick() && stamp.order == stamp.time;
@@ -113,6 +116,8 @@ impl ApplyToLog for TableSchema {
                     notes.push(file.about(&format!("rows repeat the time of another (first in row {}); they count as readings of one device", record.row)));
                 }
                 encoder.read(record, &mut readings.values, &mut readings.are_present);
+                readings.sensor = record.sensor;
+                let has_held = device.resampler.holds_until(tick);
                 device.resampler.trim();
                 device.resampler.push(tick, &readings, false);
                 for feature in device.resampler.silent().map(|channel| features[channel]).filter(|feature| silent.insert(*feature)) {
@@ -132,7 +137,7 @@ impl ApplyToLog for TableSchema {
                 how.inputs(steps, tick, scale, &mut inputs);
                 let hung = device.standstill.hung(tick, steps);
                 let outputs = how.decoding(&inputs, last, scale, &units);
-                Some(Decoding { outputs, hung, device: number, tick, is_measured: device.resampler.is_measured() })
+                Some(Decoding { outputs, hung, has_held, device: number, tick, is_measured: device.resampler.is_measured() })
             });
             answered |= decoding.is_some();
             to.features().extend_from_slice(&inputs);

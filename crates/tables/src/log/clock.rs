@@ -109,6 +109,11 @@ impl History {
     }
 }
 
+/// The microseconds of the unit in which a number is a Unix time.
+pub(super) fn unix_unit(number: f64) -> Option<f64> {
+    UNIX_UNITS.into_iter().find(|unit| UNIX.contains(&(number * unit / 1e6)))
+}
+
 /// Whether some country sets its clocks back in this hour.
 fn may_repeat(time: i64) -> bool {
     chrono::DateTime::from_timestamp_micros(time).is_some_and(|at| {
@@ -266,7 +271,7 @@ impl<'a> Clock<'a> {
 
     /// The unit stays from row to row: three digits of a torn line in front of seconds would pass for milliseconds.
     fn unix(&mut self, number: f64) -> Option<i64> {
-        let Some(own) = UNIX_UNITS.into_iter().find(|unit| UNIX.contains(&(number * unit / 1e6))) else {
+        let Some(own) = unix_unit(number) else {
             return self.unix_unit.is_none_or(|unit| number * unit / 1e6 < UNIX.start).then_some(0);
         };
         self.misfits = if *self.unix_unit.get_or_insert(own) == own { 0 } else { self.misfits + 1 };

@@ -148,7 +148,7 @@ impl TableData {
             if options.test.is_none() {
                 let mut newest = test.clone();
                 if schema.adapts() {
-                    newest.drop_glitches();
+                    newest.drop_glitches(&schema.channels_among(&schema.reading.counters));
                 }
                 all.append(newest);
             }
@@ -168,7 +168,7 @@ impl<'a> Loader<'a> {
         let source = Source { device: self.devices.add(name) as u32, site: owner as u32 };
         self.group_keys.insert(source.device, log.group_keys[number]);
         Device {
-            resampler: Resampler::new(self.how, log.summary.long.is_some()),
+            resampler: Resampler::new(self.schema, self.how, log.summary.long.is_some()),
             steps: Vec::new(),
             split: Split::Train,
             label: None,
@@ -211,6 +211,9 @@ impl<'a> Loader<'a> {
             };
             let device = &mut devices[device];
             encoder.read(record, &mut readings.values, &mut readings.are_present);
+            readings.sensor = record.sensor;
+            let silent =
+                Step { is_measured: device.resampler.holds_until(how.tick(stamp.time)), ..Step::default() };
             let label = label_of(record, split)?;
             let lost = match readings.are_present.contains(&true) {
                 true => (split == device.split
@@ -236,7 +239,7 @@ impl<'a> Loader<'a> {
                 lost.add(record.row, "");
             }
             device.first_rows.resize(device.resampler.len(), record.row);
-            device.steps.resize(device.resampler.len() - 1, Step::default());
+            device.steps.resize(device.resampler.len() - 1, silent);
             device.steps.push(Step {
                 label: device.label.unwrap_or(0),
                 ends_window: device.resampler.window().is_some()
@@ -312,7 +315,10 @@ impl<'a> Loader<'a> {
         let before = windows.len();
         let features = self.schema.channel_features();
         let names = Vec::from_iter(
-            windows.drop_glitches().into_iter().map(|channel| &self.schema.features[features[channel]].name),
+            windows
+                .drop_glitches(&self.schema.channels_among(&self.schema.reading.counters))
+                .into_iter()
+                .map(|channel| &self.schema.features[features[channel]].name),
         );
         let dropped = (before - windows.len()) as u64;
         let reason =

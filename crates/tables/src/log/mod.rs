@@ -6,6 +6,7 @@
 pub(crate) mod agree;
 pub(crate) mod apply;
 mod clock;
+mod kinds;
 mod load;
 mod moment;
 mod options;

@@ -41,6 +41,11 @@ pub(crate) struct LogOptions {
     pub scaling: Option<Scaling>,
     /// Whether forecasts, intervals and alarms follow a log's drift, and training leaves out its glitches. Default: true.
     pub adapt: Option<bool>,
+    /// The columns that are running totals. A model reads their increase, and a 0 counts as missing. Default: recognised.
+    pub counters: Option<Scalars>,
+    /// The columns that have a row only when they change, so that silence means that their value holds. Default: recognised in
+    /// the long layout.
+    pub held: Option<Scalars>,
     /// Reads a log's `time` as a counter with this unit, such as `1ms`. Default: dates or Unix times, or else seconds.
     pub time_unit: Option<Duration>,
     /// In a log with a row for each time and sensor, the column that names the sensor. Default: recognised.
@@ -122,6 +127,10 @@ impl TableOptions {
         self.log.scaling.map_or(self.log.anomalies, |scaling| scaling == Scaling::Site)
     }
 
+    pub(crate) fn is_plain_log(&self) -> bool {
+        self.needs.behaviour.has(Legacy::PlainLogs)
+    }
+
     pub(super) fn adapts(&self) -> bool {
         (self.log.forecast.is_some() || self.log.anomalies)
             && self.log.adapt.unwrap_or(!self.needs.behaviour.has(Legacy::FrozenLogModels))
@@ -176,6 +185,12 @@ impl TableOptions {
                 self.log.adapt.is_some(),
                 (forecast.0 || self.log.anomalies, "`forecast` or `anomalies`"),
             ),
+            (
+                "counters",
+                self.log.counters.is_some(),
+                (self.adapts(), "`forecast` or `anomalies`, without `adapt: false`"),
+            ),
+            ("held", self.log.held.is_some(), log),
             ("step", self.log.step.is_some(), log),
             ("max_gap", self.log.max_gap.is_some(), log),
             ("stride", self.log.stride.is_some(), log),

@@ -7,6 +7,7 @@ use super::options::{Length, micros};
 use super::survey::widen;
 use super::timeline::{Timeline, round_steps};
 use crate::cell::Record;
+use crate::cell::names::has_word;
 use crate::cell::names::{is_device_name, is_subject_name};
 use crate::cell::vocabulary::Counter;
 use crate::error::Result;
@@ -14,20 +15,6 @@ use crate::options::{Scalar, Scalars, TableOptions, texts};
 use crate::read::file::TableFile;
 use crate::survey::{Part, Split};
 
-const TIME_NAMES: [&str; 12] = [
-    "timestamp",
-    "datetime",
-    "date_time",
-    "ts",
-    "last_changed",
-    "last_updated",
-    "created_at",
-    "time",
-    "date",
-    "epoch",
-    "t",
-    "year",
-];
 const PART_NAMES: [&str; 6] = ["year", "month", "day", "hour", "minute", "second"];
 /// A longer horizon gets a coarser step.
 const HORIZON_STEPS_MAX: i64 = 100;
@@ -51,12 +38,46 @@ pub struct Outline {
     pub warnings: Vec<String>,
 }
 
+/// The column whose first cells are times. Names only break ties, and tell a counter from a measurement.
+fn likeliest_time(file: &TableFile, head: &[Record]) -> Option<usize> {
+    let evidence = |at: usize| {
+        let name = &file.header.names[at];
+        let is_named =
+            has_word(name, &["time", "timestamp", "datetime", "date", "ts", "t", "epoch", "millis", "year"]);
+        let times = Vec::from_iter(head.iter().filter_map(|record| {
+            match moment::read(record, &[at], file.notations[at], true)? {
+                Moment::Date(time, _) => Some((2, time as f64)),
+                Moment::Number(number) => Some((u8::from(super::clock::unix_unit(number).is_some()), number)),
+            }
+        }));
+        let form = times.iter().map(|(form, _)| *form).max().filter(|_| 2 * times.len() > head.len())?;
+        let [rises, falls] =
+            [f64::lt, f64::gt].map(|is| times.windows(2).filter(|pair| is(&pair[0].1, &pair[1].1)).count());
+        let is_ordered = 10 * rises.min(falls) <= rises.max(falls);
+        let is_time =
+            [is_named && is_ordered, is_named || is_ordered && rises + falls > 0, true][usize::from(form)];
+        is_time.then_some((
+            form + u8::from(is_named) > 1,
+            rises + falls > 0,
+            is_named,
+            form,
+            std::cmp::Reverse(at),
+        ))
+    };
+    (0..file.header.names.len()).filter_map(evidence).max().map(|(.., at)| at.0)
+}
+
 /// The columns of the time, of which the user may have named only one.
 fn time_columns(file: &TableFile, options: &TableOptions) -> Result<Vec<String>> {
     let (names, written) = (&file.header.names, texts(options.roles.time.as_ref()));
     let find = |name: &&str| file.columns.find(name);
+    let mut head: Vec<Record> = Vec::new();
+    file.lines(&mut |record| {
+        head.push(record.clone());
+        Ok(head.len() < 50)
+    })?;
     let first = match &written[..] {
-        [] if !options.roles.ordered => TIME_NAMES.iter().find_map(find),
+        [] if !options.roles.ordered => likeliest_time(file, &head),
         [name] if file.columns.column(name).is_none() => {
             return Ok(name.split(',').map(|name| name.trim().to_owned()).collect());
         }
@@ -64,11 +85,7 @@ fn time_columns(file: &TableFile, options: &TableOptions) -> Result<Vec<String>>
         _ => None,
     };
     let Some(first) = first else { return Ok(written) };
-    let mut head: Vec<Record> = Vec::new();
-    file.lines(&mut |record| {
-        head.push(record.clone());
-        Ok(head.len() < 50)
-    })?;
+
     let dates = |columns: &[usize]| -> Vec<i64> {
         let moments =
             head.iter().filter_map(|record| moment::read(record, columns, file.notations[columns[0]], true));
@@ -79,7 +96,12 @@ fn time_columns(file: &TableFile, options: &TableOptions) -> Result<Vec<String>>
     let is_complete = dates(&[first]).iter().any(|time| time % DAY != 0 && time.abs() > DAY);
     let joined = [&PART_NAMES[..], &["date", "time"], &["date", "hour"]]
         .map(|names| names.iter().map_while(find).collect::<Vec<usize>>());
-    let joined = joined.into_iter().find(|columns| {
+    // A day and a time of day belong together under any names.
+    let column = |is: fn(&i64) -> bool| {
+        (0..names.len()).find(|at| 2 * dates(&[*at]).into_iter().filter(is).count() > head.len())
+    };
+    let parsed = [column(|time| time % DAY == 0 && *time != 0), column(|time| time.abs() < DAY)];
+    let joined = joined.into_iter().chain([parsed.into_iter().flatten().collect()]).find(|columns| {
         !is_complete && columns.len() > 1 && columns.contains(&first) && 2 * dates(columns).len() > head.len()
     });
     Ok(joined.unwrap_or(vec![first]).into_iter().map(|at| names[at].clone()).collect())

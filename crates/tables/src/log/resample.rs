@@ -4,17 +4,20 @@
 //! later row into an earlier step.
 
 use super::windowing::Windowing;
+use crate::schema::TableSchema;
 use hcddl_data::dataset::samples::windows::Stretch;
 
 /// The encoded cells of a row.
 pub struct Readings {
     pub values: Vec<f32>,
     pub are_present: Vec<bool>,
+    /// In the long layout, the sensor whose row it is.
+    pub sensor: usize,
 }
 
 impl Readings {
     pub(super) fn new(channels: usize) -> Self {
-        Self { values: vec![0.0; channels], are_present: vec![false; channels] }
+        Self { values: vec![0.0; channels], are_present: vec![false; channels], sensor: 0 }
     }
 }
 
@@ -27,11 +30,18 @@ pub(super) struct Resampler<'a> {
     held: Vec<f32>,
     /// The step of each channel's latest reading.
     read_at: Vec<Option<i64>>,
+    /// Whether all columns to forecast are held states.
+    holds: bool,
+    /// The sensor of each channel's latest reading, until that sensor has a row without one, such as `unavailable`.
+    sensors: Vec<Option<usize>>,
 }
 
 impl<'a> Resampler<'a> {
-    pub fn new(how: &'a Windowing, is_long: bool) -> Self {
+    pub fn new(schema: &TableSchema, how: &'a Windowing, is_long: bool) -> Self {
         Self {
+            holds: !how.targets().is_empty()
+                && how.targets().iter().all(|(name, _)| schema.reading.held.contains(name)),
+            sensors: vec![None; how.channels],
             how,
             is_long,
             stretch: Stretch::default(),
@@ -65,7 +75,11 @@ impl<'a> Resampler<'a> {
         });
         (self.tick()..tick).for_each(|_| self.stretch.values.extend_from_slice(&self.held));
         let last = self.stretch.values.len() - self.held.len();
+        if self.is_long {
+            self.sensors.iter_mut().for_each(|sensor| _ = sensor.take_if(|own| *own == row.sensor));
+        }
         for channel in (0..self.held.len()).filter(|channel| row.are_present[*channel]) {
+            self.sensors[channel] = Some(row.sensor);
             (self.held[channel], self.read_at[channel]) = (row.values[channel], Some(tick));
             self.stretch.mark_reading(last + channel);
         }
@@ -85,8 +99,18 @@ impl<'a> Resampler<'a> {
             .all(|(_, channel)| self.read_at[*channel].is_some_and(|at| self.tick() - at <= steps))
     }
 
+    /// Whether the columns to forecast are known to keep their values up to this step, unless a row says otherwise.
+    pub fn holds_until(&self, tick: i64) -> bool {
+        self.holds
+            && self.how.targets().iter().all(|(_, channel)| self.sensors[*channel].is_some())
+            && self.has_targets_within(self.how.max_gap - (tick - self.tick()))
+    }
+
     /// Whether the latest step has true values to compare a forecast with.
     pub fn is_measured(&self) -> bool {
+        if self.holds {
+            return self.holds_until(self.tick());
+        }
         self.has_targets_within(if self.is_long { self.how.max_gap } else { 0 })
     }
 

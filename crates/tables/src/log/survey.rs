@@ -1,19 +1,23 @@
 //! Opens a log, splits it in time, and profiles its training rows.
 
 use super::clock::{Clock, TimeFormat};
+use super::kinds::Directions;
 use super::order::Disorder;
 use super::timeline::{Cuts, Timeline};
 use crate::cell::Missing;
 use crate::cell::vocabulary::Counter;
 use crate::error::Result;
+use crate::options::Scalars;
 use crate::options::{Scalar, TableOptions, texts};
 use crate::read::file::TableFile;
+use crate::read::format::attributes::{HISTORY, is_history};
 use crate::read::format::long;
 use crate::survey::outputs::Outputs;
 use crate::survey::profile::Profile;
 use crate::survey::{Part, Split};
 pub use hcddl_data::dataset::table::summary::LogSummary;
 use hcddl_data::limits::Refusal;
+use std::collections::BTreeSet;
 
 /// What loading needs of the passes before it.
 #[derive(Debug)]
@@ -35,6 +39,20 @@ impl Surveyed {
     /// The zone is left to each file, which has the clock of its own site.
     pub(super) fn format(&self) -> TimeFormat {
         TimeFormat { zone: None, ..self.summary.time.clone() }
+    }
+}
+
+impl Part {
+    /// The columns that an option lists.
+    pub(super) fn named_columns(&self, key: &str, names: Option<&Scalars>) -> Result<BTreeSet<usize>> {
+        texts(names)
+            .iter()
+            .map(|name| self.file.columns.column(name).ok_or_else(|| self.file.no_column(name).at(key)))
+            .collect()
+    }
+
+    fn names_of(&self, columns: BTreeSet<usize>) -> Vec<String> {
+        columns.into_iter().map(|at| self.file.header.names[at].clone()).collect()
     }
 }
 
@@ -60,7 +78,7 @@ impl TableOptions {
             devices: &self.device_columns(),
             known: Vec::new(),
         };
-        long::Long::new(file, asked, true).ok()?.device_tag()
+        long::Long::new(file, asked, true).ok()?.device_tag(&texts(self.log.forecast.as_ref()))
     }
 
     /// The columns of sensors and values, if a log has the long layout.
@@ -71,10 +89,11 @@ impl TableOptions {
             .as_ref()
             .zip(self.log.value.as_ref())
             .map(|(sensor, value)| [sensor.text(), value.text()]);
+        let has_attributes = is_history(&file.header.names) && !self.is_plain_log();
         let is_wide = texts(self.log.forecast.as_ref())
             .iter()
             .chain(self.agree.columns.keys())
-            .any(|name| file.columns.find(name).is_some());
+            .any(|name| file.columns.find(name).is_some_and(|at| !has_attributes || at < HISTORY.len()));
         written.or_else(|| if is_wide { None } else { long::recognise(file, &self.kept_columns(), true) })
     }
 }
@@ -90,7 +109,9 @@ pub(super) fn widen(file: TableFile, options: &TableOptions) -> Result<(TableFil
         layout: &layout,
         kept: &options.kept_columns(),
         devices: &options.device_columns(),
-        known: texts(options.log.forecast.as_ref()),
+        known: Vec::from_iter(BTreeSet::from_iter(
+            texts(options.log.forecast.as_ref()).into_iter().chain(options.agree.columns.keys().cloned()),
+        )),
     };
     Ok((file.widened(asked, &options.reading().format)?, Some(layout)))
 }
@@ -112,9 +133,10 @@ pub(in super::super) fn open(
         (split == Split::Train).then(|| timeline.cuts(options, seed, step_us)).transpose()?,
         timeline.group_keys(),
     );
+    let held = part.names_of(timeline.held(&part, options)?);
     let Timeline { format: time, disorder, devices, warnings, .. } = timeline;
-    let log = Surveyed {
-        summary: LogSummary { time, step_us, max_gap_us, days, long, columns },
+    let mut log = Surveyed {
+        summary: LogSummary { time, step_us, max_gap_us, days, long, columns, held, counters: Vec::new() },
         disorder,
         cuts,
         devices,
@@ -122,7 +144,12 @@ pub(in super::super) fn open(
         warnings,
     };
     let mut profiles = if split == Split::Train { part.profiles(options) } else { Vec::new() };
-    part.splits = profile(&part, &log, options, &mut profiles)?;
+    let mut directions = Directions::default();
+    part.splits = profile(&part, &log, options, &mut profiles, &mut directions)?;
+    log.summary.counters = part.names_of(match &options.log.counters {
+        None if options.adapts() && !options.is_plain_log() => directions.counters().collect(),
+        written => part.named_columns("counters", written.as_ref())?,
+    });
     part.log = Some(log);
     Ok((part, profiles))
 }
@@ -132,6 +159,7 @@ fn profile(
     log: &Surveyed,
     options: &TableOptions,
     profiles: &mut [Option<Profile>],
+    directions: &mut Directions,
 ) -> Result<Vec<Option<Split>>> {
     let (reading, listed, format) = (options.reading(), options.listed_classes(), log.format());
     let mut outputs = Outputs::new(&part.file, part.outputs.clone(), &reading, &listed);
@@ -152,7 +180,14 @@ fn profile(
                     Some(profile) if part.outputs.contains(&at) => {
                         label.iter().for_each(|label| profile.add_label(label, person))
                     }
-                    Some(profile) => profile.add(record.cell(at), &missing, person),
+                    Some(profile) => {
+                        let (before, _) = profile.latest_number();
+                        profile.add(record.cell(at), &missing, person);
+                        let (count, value) = profile.latest_number();
+                        if let Some((device, stamp)) = placed.filter(|_| count > before) {
+                            directions.add((device, at), stamp.order, value);
+                        }
+                    }
                     None => {}
                 }
             }

@@ -1,6 +1,7 @@
 //! The first pass over a log: when its rows were recorded, and the step and the test period that follow from that.
 
 use super::clock::{Clock, TimeFormat};
+use super::kinds::Reports;
 use super::options::{Length, micros};
 use super::order::Disorder;
 use super::{DAY, HOUR, SECOND};
@@ -21,6 +22,9 @@ use twox_hash::XxHash3_64;
 const EPISODES_MIN: usize = 4;
 /// Fewer rows at another rate would fill hardly a window.
 const SLOW_ROWS_MIN: usize = 48;
+/// After a longer silence of all sensors, the logger was probably off.
+const HOLD: i64 = 3 * DAY;
+const HOLD_STEPS: i64 = 100_000;
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 struct Entry {
@@ -35,6 +39,7 @@ pub(super) struct Timeline {
     pub disorder: Disorder,
     pub devices: Vec<String>,
     pub warnings: Vec<String>,
+    reports: BTreeMap<(usize, usize), Reports>,
     labels: Counter,
     /// By device and sensor, in order, with each time once.
     series: BTreeMap<(usize, usize), Vec<Entry>>,
@@ -114,6 +119,7 @@ impl Timeline {
         let (file, mut clock) = (&part.file, Clock::new(&part.file, &format)?);
         let (mut disorder, mut labels, mut buffer) = (Disorder::default(), Counter::default(), String::new());
         let mut series = BTreeMap::<_, Vec<Entry>>::new();
+        let mut reports = BTreeMap::<_, Reports>::new();
         let irregular = Disorder::default().sorted(file, &mut clock, |row, _| {
             disorder.note(row);
             let (_, Some((device, stamp)), record) = row else { return Ok(()) };
@@ -122,6 +128,9 @@ impl Timeline {
                 .first()
                 .filter(|_| labels.len() < 1 << 16)
                 .map_or(0, |at| labels.add(record.cell(*at).key(&mut buffer)));
+            if let Some(first) = file.source.first_series() {
+                reports.entry((device, record.sensor)).or_default().add(record, first);
+            }
             let entry = Entry {
                 time: stamp.time,
                 content: content(record),
@@ -154,7 +163,7 @@ impl Timeline {
             ..format.clone()
         };
         let mut timeline =
-            Self { format, disorder, devices: clock.devices.names(), warnings, labels, series };
+            Self { format, disorder, devices: clock.devices.names(), warnings, labels, series, reports };
         timeline.sort(part)?;
         Ok(timeline)
     }
@@ -204,6 +213,32 @@ impl Timeline {
         self.series.values().flat_map(|entries| entries.windows(2)).map(|pair| pair[1].time - pair[0].time)
     }
 
+    /// The columns whose value holds until their next row.
+    pub fn held(&self, part: &Part, options: &TableOptions) -> Result<BTreeSet<usize>> {
+        if options.log.held.is_some() || options.is_plain_log() {
+            return part.named_columns("held", options.log.held.as_ref());
+        }
+        // Home Assistant writes nothing else.
+        let is_history = self.format.columns == ["last_changed"];
+        let of_changes = self.reports.iter().filter(|(key, own)| {
+            is_history
+                || own.are_changes(&Vec::from_iter(
+                    self.series[key].windows(2).map(|pair| pair[1].time - pair[0].time),
+                ))
+        });
+        Ok(of_changes.flat_map(|(_, own)| own.columns.iter().copied()).collect())
+    }
+
+    /// Whether silence is no gap, because the columns to forecast, or else all sensors, are held.
+    fn holds(&self, part: &Part, options: &TableOptions) -> Result<bool> {
+        let (held, mut needed) =
+            (self.held(part, options)?, part.named_columns("forecast", options.log.forecast.as_ref())?);
+        if needed.is_empty() {
+            needed.extend(self.reports.values().flat_map(|own| &own.columns));
+        }
+        Ok(!held.is_empty() && needed.is_subset(&held))
+    }
+
     /// The usual time from row to row, and the longest that is no gap.
     pub fn spacing(&self, part: &Part, options: &TableOptions) -> Result<(i64, i64)> {
         let mut intervals: Vec<i64> = self.intervals().collect();
@@ -219,6 +254,13 @@ impl Timeline {
         let [median, long] = [last / 2, last - last / 10].map(|rank| *intervals.select_nth_unstable(rank).1);
         let step = rounded(median);
         let max_gap = step.saturating_mul((3 * long / step).clamp(5, 100));
+        if self.holds(part, options)? {
+            let step = match options.log.horizon {
+                Some(Length::Time(horizon)) if micros(horizon) > 0 => step.min(micros(horizon)),
+                _ => step,
+            };
+            return Ok((step, max_gap.max(HOLD.min(step.saturating_mul(HOLD_STEPS)))));
+        }
         // A forecast cannot be compared with rows that are further apart than its horizon.
         let is_usable = |(slow, _): &(i64, i64)| {
             !options.is_lossy()

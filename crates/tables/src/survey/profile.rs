@@ -155,6 +155,11 @@ impl Profile {
         }
     }
 
+    /// How many numbers it has, and the latest.
+    pub fn latest_number(&self) -> (u64, f64) {
+        (self.numbers.count, self.numbers.last)
+    }
+
     fn add_gap(&mut self, person: Option<u64>) {
         self.missing += 1;
         self.people_with_gaps.iter_mut().for_each(|people| people.extend(person));

@@ -1,6 +1,7 @@
 //! Samples that are windows of a log. They share its steps, so their memory does not depend on their length.
 
 mod habits;
+pub mod planted;
 mod refit;
 mod support;
 

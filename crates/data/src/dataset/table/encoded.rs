@@ -15,6 +15,8 @@ pub struct Decoding {
     pub tick: i64,
     /// Whether earlier forecasts can be compared with this row.
     pub is_measured: bool,
+    /// Whether the columns to forecast have kept their values since the row before.
+    pub has_held: bool,
 }
 
 /// The rows of a file as a model's inputs.

@@ -60,6 +60,8 @@ pub struct Format {
     pub is_lossy: bool,
     #[serde(skip)]
     pub has_class_folders: bool,
+    #[serde(skip)]
+    pub has_one_header: bool,
 }
 
 /// How the training file was read. A model keeps this to read other files in the same way.
@@ -79,6 +81,12 @@ pub struct Reading {
     /// Probabilities are divided by the class weights. False in the models of 0.4.0, and where the weights had no effect.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub corrects_weights: bool,
+    /// The columns of a log that are running totals.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub counters: Vec<String>,
+    /// Those whose value holds until their next row.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub held: Vec<String>,
     /// The skipped columns of a log, which tell no series apart.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub merged_tags: Vec<String>,

@@ -127,6 +127,10 @@ pub struct LogSummary {
     pub long: Option<[String; 2]>,
     /// Of the file, before any sensors became columns.
     pub columns: Vec<String>,
+    #[serde(default)]
+    pub counters: Vec<String>,
+    #[serde(default)]
+    pub held: Vec<String>,
 }
 
 /// The mean of neighbouring values, and their number.

@@ -27,6 +27,9 @@ impl RunRecord {
             return "no score".to_owned();
         };
         let Some(value) = self.score() else { return "no score".to_owned() };
+        if let Some(trial) = self.trial.as_ref().filter(|_| name == "loss") {
+            return trial.to_string();
+        }
         let noise = scores.get(&format!("{name}_noise_std")).map(|deviation| format!(" ± {deviation:.4}"));
         let initial = self.initial_score.map(|initial| format!(" ({} before training)", text(initial)));
         let naive = scores

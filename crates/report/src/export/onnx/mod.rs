@@ -28,7 +28,7 @@ pub enum OnnxError {
 pub fn omission(model: &SavedModel) -> Option<String> {
     let (_, how) = model.signature.log().filter(|(schema, _)| schema.adapts())?;
     let what = match how.targets() {
-        [] => "does not follow drift or notice a hung sensor",
+        [] => "does not follow drift and routines, or notice a hung sensor",
         _ => "does not fall back on simple forecasts, and its interval has one width",
     };
     Some(format!(

@@ -86,6 +86,9 @@ impl History {
         let Steered { change, radius } =
             match self.steerings.entry((row.device, target)).or_insert_with(|| Steering::new(schema)) {
                 Some(steering) => {
+                    if row.has_held {
+                        steering.hold_until(row.tick);
+                    }
                     if row.is_measured {
                         steering.observe(row.tick, last / unit);
                     }

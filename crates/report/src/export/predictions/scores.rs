@@ -4,6 +4,7 @@ use super::Predictions;
 use hcddl_domain::math;
 use hcddl_learn::EvalPart;
 use hcddl_learn::data::raw::Inputs;
+use hcddl_learn::data::table::Decoding;
 use hcddl_learn::data::table::log::LogTask;
 use hcddl_learn::saved::SavedModel;
 use hcddl_learn::tally::{CLASSES_MAX, Statistics, Tally};
@@ -74,6 +75,27 @@ impl Scoring {
         }
     }
 
+    /// Awaits a forecast, and counts those whose truth this row brings.
+    fn add_forecast(&mut self, row: &Decoding, horizon: i64, own: Vec<[f64; 2]>, block: Option<u8>) {
+        let awaited = self.awaited.entry(row.device).or_default();
+        let held = Vec::from_iter(awaited.values().next_back().into_iter().flatten().map(|[_, last]| *last));
+        awaited.insert(row.tick + horizon, own);
+        let later = awaited.split_off(&row.tick);
+        let passed = std::mem::replace(awaited, later).into_values().filter(|_| row.has_held);
+        let (due, now) = (
+            row.is_measured.then(|| awaited.remove(&row.tick)).flatten(),
+            Vec::from_iter(row.outputs.iter().map(|[now, _]| *now)),
+        );
+        for (forecasts, truths) in passed.map(|own| (own, &held)).chain(due.map(|own| (own, &now))) {
+            let pairs = || forecasts.iter().zip(truths);
+            pairs()
+                .for_each(|([_, last], truth)| self.tally.add_references([(last - truth).abs(), f64::NAN]));
+            let targets =
+                pairs().zip(&row.outputs).map(|(([own, _], truth), [_, unit])| [*own, *truth, *unit]);
+            self.count_numbers(&Vec::from_iter(targets), block);
+        }
+    }
+
     pub fn add(&mut self, model: &SavedModel, inputs: &Inputs, all: &Predictions) {
         let task = model.signature.log().map(|(_, how)| &how.task);
         let is_detailed = all.numbers.len() <= CLASSES_MAX;
@@ -90,23 +112,8 @@ impl Scoring {
                 .map(|(_, column)| column[row]);
             match (task, window, label) {
                 (Some(LogTask::Forecast { horizon, .. }), Some(window), _) => {
-                    let awaited = self.awaited.entry(window.device).or_default();
                     let own = predicted.zip(&window.outputs).map(|(forecast, [last, _])| [forecast, *last]);
-                    awaited.insert(window.tick + *horizon as i64, own.collect());
-                    *awaited = awaited.split_off(&window.tick);
-                    let due = window
-                        .is_measured
-                        .then(|| awaited.remove(&window.tick))
-                        .flatten()
-                        .unwrap_or_default();
-                    let pairs = || due.iter().zip(&window.outputs);
-                    pairs().for_each(|([_, last], [truth, _])| {
-                        self.tally.add_references([(last - truth).abs(), f64::NAN])
-                    });
-                    self.count_numbers(
-                        &Vec::from_iter(pairs().map(|([own, _], [truth, unit])| [*own, *truth, *unit])),
-                        block,
-                    );
+                    self.add_forecast(window, *horizon as i64, own.collect(), block);
                 }
                 (Some(LogTask::Anomalies { .. }), Some(_), Some(label)) => {
                     self.tally.add_deviation(all.numbers[0].1[row], label == 1);
@@ -147,6 +154,7 @@ impl Scoring {
         let classes = if model.is_classifier() { model.signature.output_names().len() } else { 2 };
         let names = hcddl_plan::measure::evaluation::DETAILED
             .into_iter()
+            .filter(|name| *name != "r2" || model.signature.log().is_none())
             .chain(model.is_classifier().then_some("accuracy"));
         let values =
             names.filter_map(|name| Some((name, tally.score(name, classes)?))).chain(tally.references());

@@ -1,5 +1,6 @@
 //! The long layout of a log, with a row for each time and sensor, as a table with a column for each sensor.
 
+use super::attributes::{Attribute, HISTORY, is_history};
 use super::series::{SERIES_MAX, SeriesKey};
 use super::{Record, Result, Source, TableError, Visit};
 use crate::cell::Cell;
@@ -51,11 +52,13 @@ pub struct Long {
     /// The columns that stay, before those of the sensors.
     kept: Vec<usize>,
     sensors: Counter,
+    /// These follow the sensors.
+    attributes: Vec<Attribute>,
 }
 
 /// The cells that a line needs. Home Assistant gives only thermostats and the like the columns after the time.
 pub(super) fn least_width(names: &[String], is_lossy: bool) -> usize {
-    if !is_lossy && names.iter().take(3).eq(["entity_id", "state", "last_changed"]) { 3 } else { names.len() }
+    if !is_lossy && is_history(names) { HISTORY.len() } else { names.len() }
 }
 
 /// The names of the first series, in lines of at least this `width`.
@@ -120,6 +123,10 @@ impl Long {
                 Vec::from_iter(others().filter(|at| !kept.contains(at) && is_tag(&columns[*at])));
             key.find_tags(&file, &candidates, &devices)?;
         }
+        let attributes = asked.known.iter().filter_map(|name| Attribute::named(&file, name));
+        let attributes =
+            Vec::from_iter(attributes.filter(|own| own.column != value && !kept.contains(&own.column)));
+        attributes.iter().filter(|_| scanned).try_for_each(|own| own.check(&file))?;
         let width = if file.is_lossy { columns.len() } else { 1 + value.max(sensor) };
         let mut names = if scanned { series(&file, &key, width, SERIES_MAX)? } else { asked.known };
         if names.len() >= SERIES_MAX {
@@ -131,14 +138,24 @@ impl Long {
                 "export fewer, name another column under `sensor`, or list a tag under `skip`",
             ));
         }
-        names.retain(|name| kept.iter().all(|at| columns[*at] != *name));
+        names.retain(|name| {
+            kept.iter().all(|at| columns[*at] != *name) && attributes.iter().all(|own| own.name != *name)
+        });
         let mut sensors = Counter::default();
         names.iter().for_each(|name| _ = sensors.add(name));
-        Ok(Self { file, key, value, kept, sensors })
+        Ok(Self { file, key, value, kept, sensors, attributes })
     }
 
-    /// The one tag that divides the series of every sensor, as the name of a device would.
-    pub(crate) fn device_tag(&self) -> Option<String> {
+    /// The one tag that divides the series of every sensor, or of one that is `wanted`, as the name of a device would.
+    pub(crate) fn device_tag(&self, wanted: &[String]) -> Option<String> {
+        if let Some(tags) =
+            wanted.iter().find_map(|name| self.key.tags.get(name)).filter(|tags| tags.len() == 1)
+        {
+            return tags
+                .first()
+                .map(|at| self.file.header.names[*at].clone())
+                .filter(|name| name != "_measurement");
+        }
         let mut tags = self.key.tags.values().flatten();
         let name = &self.file.header.names[*tags.next().filter(|first| tags.all(|other| other == *first))?];
         let mark = format!("[{name}=");
@@ -155,6 +172,7 @@ impl Long {
             .iter()
             .chain(self.key.tags.values().flatten())
             .chain(&[self.key.sensor, self.value])
+            .chain(self.attributes.iter().map(|own| &own.column))
             .any(|own| *own == at)
     }
 }
@@ -174,6 +192,7 @@ impl Source for Long {
             for at in 0..self.sensors.len() {
                 wide.push(value.filter(|_| at == wide.sensor).unwrap_or(Cell::Empty));
             }
+            self.attributes.iter().for_each(|own| wide.push(own.cell(record)));
             visit(&wide)
         };
         self.file.all_lines(widen).map(drop)
@@ -199,6 +218,7 @@ impl Source for Long {
                 .iter()
                 .map(|at| self.file.header.names[*at].clone())
                 .chain(self.sensors.names())
+                .chain(self.attributes.iter().map(|own| own.name.clone()))
                 .collect(),
         )
     }

@@ -1,5 +1,7 @@
 //! File formats. Each one streams its rows as [`Record`]s, and is recognised by content.
 
+mod annotated;
+pub(crate) mod attributes;
 pub(crate) mod constant;
 mod delimited;
 mod json;
@@ -99,7 +101,10 @@ pub(crate) fn open(file: &FixedFile, format: &Format, wanted: &[&str]) -> Result
         Recognised::Text { file, start, has_objects: true } => {
             Box::new(json::Json::open(file, &start, format.has_inexact_cells)?)
         }
-        Recognised::Text { file, start, .. } => Box::new(delimited::Delimited::new(file, &start, format)),
+        Recognised::Text { file, start, .. } => {
+            let lines = Box::new(delimited::Delimited::new(file, &start, format));
+            if format.has_one_header { lines } else { annotated::joined(lines, &start)? }
+        }
     })
 }
 

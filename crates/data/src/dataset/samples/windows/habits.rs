@@ -42,7 +42,7 @@ impl Windows {
     }
 
     /// The steps at which a channel of one device has a glitch.
-    fn glitches(&self, device: &[&Placed], channel: usize) -> Vec<usize> {
+    fn glitches(&self, device: &[&Placed], channel: usize, is_counter: bool) -> Vec<usize> {
         let values = || device.iter().flat_map(|placed| self.channel(placed, channel).zip(placed.start..));
         let steps =
             device.iter().map(|placed| placed.stretch.values.len()).sum::<usize>() / self.how.channels;
@@ -53,20 +53,31 @@ impl Windows {
             .map(|rank| *sample.select_nth_unstable_by(rank, f32::total_cmp).1);
         let margin = GLITCH_SPANS * (high - low);
         let is_glitch = |value: f32| margin > 0.0 && (value < low - margin || value > high + margin);
-        values().filter(|(value, _)| is_glitch(*value)).map(|(_, step)| step).collect()
+        let mut found: Vec<usize> =
+            values().filter(|(value, _)| is_glitch(*value)).map(|(_, step)| step).collect();
+        // A counter falls when it is reset or misread, and may jump back at its next change.
+        let mut has_fallen = false;
+        for ((before, _), (value, step)) in
+            values().zip(values().skip(1)).take_while(|_| is_counter).filter(|(a, b)| a.0 != b.0)
+        {
+            if std::mem::replace(&mut has_fallen, value < before) || has_fallen {
+                found.extend(step..step + self.how.horizon().max(1));
+            }
+        }
+        found
     }
 
     /// Drops the windows that read or forecast a glitch, unless most do. Returns the channels that had any.
-    pub fn drop_glitches(&mut self) -> Vec<usize> {
+    pub fn drop_glitches(&mut self, are_counters: &[bool]) -> Vec<usize> {
         let mut stretches = Vec::from_iter(&self.stretches);
         stretches.sort_by_key(|placed| placed.source);
         let (mut steps, mut channels) = (Vec::new(), Vec::new());
-        for channel in 0..self.how.channels {
+        for (channel, is_counter) in are_counters.iter().enumerate() {
             let before = steps.len();
             steps.extend(
                 stretches
                     .chunk_by(|a, b| a.source == b.source)
-                    .flat_map(|device| self.glitches(device, channel)),
+                    .flat_map(|device| self.glitches(device, channel, *is_counter)),
             );
             channels.extend((steps.len() > before).then_some(channel));
         }

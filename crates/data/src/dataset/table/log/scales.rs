@@ -11,7 +11,7 @@ const TARGET_WEIGHT: f64 = 0.5;
 const OTHER_WEIGHT: f64 = 0.15;
 /// A deviation that turns an input into 0. One whose scale is withheld could be of any size, and make training diverge.
 const IGNORED: f64 = 1e12;
-/// A running total rises in this share of its changes, which leaves room for a rare reset.
+/// In the runs of 0.4.0, a running total rises in this share of its changes, which leaves room for a rare reset.
 const RISES_MIN: f64 = 0.995;
 
 impl Windowing {
@@ -28,6 +28,7 @@ impl TableSchema {
         let mut warnings = BTreeSet::new();
         let are_numbers: Vec<bool> =
             features.iter().map(|at| self.features[*at].kind == Kind::Numeric).collect();
+        let counters = self.has_routines().then(|| self.channels_among(&self.reading.counters));
         let Some(how) = self.windowing.as_deref_mut() else { return warnings };
         let unscaled = how.unscaled();
         let merged = |at: usize| sites.iter().filter_map(|(_, own)| own.get(at).copied()).collect();
@@ -75,7 +76,9 @@ impl TableSchema {
                 if adapts
                     && at < how.channels
                     && how.layout != Layout::Steps
-                    && moments[unscaled.std.len() + at].mean >= RISES_MIN
+                    && counters
+                        .as_ref()
+                        .map_or(moments[unscaled.std.len() + at].mean >= RISES_MIN, |named| named[at])
                 {
                     std = IGNORED;
                 }

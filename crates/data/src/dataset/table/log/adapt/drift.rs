@@ -1,6 +1,7 @@
 //! Follows the slow changes of a detector's errors. Correcting its inputs instead would break the relations between them.
 
 use super::ELAPSED_MAX;
+use super::relocation::Relocation;
 use crate::dataset::table::log::{DAY, Layout};
 use crate::dataset::table::schema::TableSchema;
 
@@ -33,7 +34,9 @@ impl Output {
 }
 
 /// The state of one device.
+#[derive(Clone)]
 pub struct Drift {
+    relocation: Option<Relocation>,
     outputs: Vec<Output>,
     channels: usize,
     tick: Option<i64>,
@@ -56,6 +59,7 @@ impl Drift {
         Some(Self {
             outputs: vec![Output { centre: 0.0, variance: 1.0, error: 0.0 }; schema.width()],
             channels: how.channels,
+            relocation: schema.has_routines().then(Relocation::default),
             tick: None,
             variance: 0.0,
             count: 0.0,
@@ -83,12 +87,29 @@ impl Drift {
         self.lacking <= 0
     }
 
+    /// Starts afresh from the recent errors, if a change has outlasted the memory.
+    fn relocates(&mut self, elapsed: i64) -> bool {
+        let Some(relocation) = &mut self.relocation else { return false };
+        let errors = Vec::from_iter(
+            self.outputs.iter().map(|own| [own.centre + own.error * own.spread(), own.centre]),
+        );
+        let has_lasted = relocation.has_lasted(&errors, self.variance, elapsed, self.memory_max);
+        for (at, own) in self.outputs.iter_mut().enumerate().filter(|_| has_lasted) {
+            (own.centre, own.variance) = (relocation.means[at], relocation.variances[at] / relocation.calm);
+            self.variance = relocation.calm;
+        }
+        has_lasted
+    }
+
     fn learn(&mut self, elapsed: i64) {
         let width = self.outputs.len() as f64;
         if self.count == 0.0 {
             self.variance = self.outputs.iter().map(|own| own.error * own.error).sum::<f64>() / width;
         }
         self.variance = self.variance.max(VARIANCE_MIN);
+        if self.relocates(elapsed) {
+            return;
+        }
         let usual = self.variance.sqrt();
         let rate = (elapsed as f64 / self.memory as f64).min(RATE_MAX);
         let mut squares = 0.0;

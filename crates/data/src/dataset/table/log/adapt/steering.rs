@@ -76,6 +76,15 @@ impl Steering {
         }
     }
 
+    /// Notes that the last reading has held until just before this step.
+    pub fn hold_until(&mut self, tick: i64) {
+        let last = self.open.back().map(|open| open.last);
+        self.open
+            .iter_mut()
+            .take_while(|open| open.due < tick)
+            .for_each(|open| open.truth = open.truth.or(last));
+    }
+
     /// The forecast from the `last` reading, for which the model gave `output`.
     pub fn forecast(&mut self, tick: i64, last: f64, output: f64) -> Steered {
         while self.open.front().is_some_and(|open| open.due < tick) {
