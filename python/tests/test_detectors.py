@@ -97,3 +97,12 @@ def test_the_time_is_found_under_any_name(name):
     save(room().rename(columns={"ts": name}).assign(installed="2020-01-01").iloc[:, ::-1])
     cli("init --data logs --anomalies")
     assert f"time: [{name}]" in Path("scenario.yml").read_text()
+
+
+def test_a_meter_may_start_again_every_day():
+    use = pd.Series(1 + noise())
+    use[40 * DAY + 20] += 3
+    write(x=use.groupby(STEPS // DAY).cumsum())
+    assert "glitch" not in train("--anomalies", "")["said"]
+    alarms = later().prediction
+    assert "running total" in cli("check scenario.yml").stdout and alarms[40 * DAY + 20] and alarms.mean() < 0.05

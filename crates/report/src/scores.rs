@@ -243,7 +243,7 @@ pub(crate) fn planted(record: &RunRecord) -> Option<Grid> {
     let trial = record.trial.as_ref()?;
     let time = |seconds: f64| hcddl_learn::data::table::log::duration((seconds * 1e6).round() as i64);
     let rows = Vec::from_iter(trial.faults.iter().map(|own| {
-        let delay = own.delay_s.map(|delay| if delay > 0.0 { time(delay) } else { "none".to_owned() });
+        let delay = own.delay_s.map(|delay| if delay > 0.0 { time(delay) } else { "at once".to_owned() });
         let size = own.size.map(|size| format!("{size} std"));
         (
             own.kind.clone(),

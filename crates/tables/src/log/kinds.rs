@@ -6,19 +6,24 @@ use std::collections::{BTreeMap, BTreeSet};
 /// Fewer changes show no kind.
 const CHANGES_MIN: u64 = 50;
 
+/// Whether a counter has started again, as that of today's energy does at midnight.
+pub(super) fn is_reset(before: f64, value: f64) -> bool {
+    (0.0..before / 2.0).contains(&value)
+}
+
 /// The direction of each column's numbers.
 #[derive(Default)]
 pub(super) struct Directions {
     /// By device and column, the time and the value of the row before.
     last: BTreeMap<(usize, usize), (i64, f64)>,
-    /// By column, the falls and the rises.
-    changes: Vec<[u64; 2]>,
+    /// By column, the falls, the rises and the resets.
+    changes: Vec<[u64; 3]>,
 }
 
 impl Directions {
     pub fn add(&mut self, (device, column): (usize, usize), time: i64, value: f64) {
-        self.changes.resize(self.changes.len().max(column + 1), [0; 2]);
-        let [falls, rises] = self.changes[column];
+        self.changes.resize(self.changes.len().max(column + 1), [0; 3]);
+        let [falls, rises, _] = self.changes[column];
         // A meter that is out of reach reads 0.
         if value == 0.0 || falls > CHANGES_MIN + rises / 10 {
             return;
@@ -26,16 +31,20 @@ impl Directions {
         if let Some((when, before)) =
             self.last.insert((device, column), (time, value)).filter(|(_, before)| *before != value)
         {
-            self.changes[column][usize::from((value > before) == (time >= when))] += 1;
+            let (old, new) = if time >= when { (before, value) } else { (value, before) };
+            self.changes[column][if is_reset(old, new) { 2 } else { usize::from(new > old) }] += 1;
         }
     }
 
-    /// A counter may be reset, but rarely.
-    pub fn counters(&self) -> impl Iterator<Item = usize> {
+    /// A detector counts on across resets. A forecast has to predict frequent ones, for which it needs the level.
+    pub fn counters(&self, is_detector: bool) -> impl Iterator<Item = usize> {
+        let per_reset = if is_detector { 10 } else { 199 };
         self.changes
             .iter()
             .enumerate()
-            .filter(|(_, [falls, rises])| *rises >= CHANGES_MIN.max(199 * falls))
+            .filter(move |(_, [falls, rises, resets])| {
+                *rises >= CHANGES_MIN.max(199 * falls + per_reset * resets)
+            })
             .map(|(at, _)| at)
     }
 }

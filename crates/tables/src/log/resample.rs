@@ -3,8 +3,9 @@
 //! A row belongs to the nearest step, and each column keeps its latest reading. Nothing is interpolated, since that would bring a
 //! later row into an earlier step.
 
+use super::kinds::is_reset;
 use super::windowing::Windowing;
-use crate::schema::TableSchema;
+use crate::schema::{TableSchema, scaled};
 use hcddl_data::dataset::samples::windows::Stretch;
 
 /// The encoded cells of a row.
@@ -34,11 +35,39 @@ pub(super) struct Resampler<'a> {
     holds: bool,
     /// The sensor of each channel's latest reading, until that sensor has a row without one, such as `unavailable`.
     sensors: Vec<Option<usize>>,
+    /// Of a detector's counters.
+    totals: Vec<Option<Total>>,
+}
+
+/// Counts on across the resets of a counter, in encoded units.
+struct Total {
+    zero: f32,
+    last: f32,
+    before_reset: f32,
+}
+
+impl Total {
+    fn at(&mut self, reading: f32) -> f32 {
+        let last = std::mem::replace(&mut self.last, reading - self.zero);
+        if is_reset(last.into(), self.last.into()) {
+            self.before_reset += last;
+        }
+        self.before_reset + reading
+    }
 }
 
 impl<'a> Resampler<'a> {
     pub fn new(schema: &TableSchema, how: &'a Windowing, is_long: bool) -> Self {
+        let total = |at: usize| {
+            let feature = &schema.features[at];
+            (how.targets().is_empty() && schema.reading.counters.contains(&feature.name)).then(|| Total {
+                zero: scaled(0.0, feature.mean, feature.std),
+                last: 0.0,
+                before_reset: 0.0,
+            })
+        };
         Self {
+            totals: schema.channel_features().into_iter().map(total).collect(),
             holds: !how.targets().is_empty()
                 && how.targets().iter().all(|(name, _)| schema.reading.held.contains(name)),
             sensors: vec![None; how.channels],
@@ -80,7 +109,10 @@ impl<'a> Resampler<'a> {
         }
         for channel in (0..self.held.len()).filter(|channel| row.are_present[*channel]) {
             self.sensors[channel] = Some(row.sensor);
-            (self.held[channel], self.read_at[channel]) = (row.values[channel], Some(tick));
+            let value = self.totals[channel]
+                .as_mut()
+                .map_or(row.values[channel], |total| total.at(row.values[channel]));
+            (self.held[channel], self.read_at[channel]) = (value, Some(tick));
             self.stretch.mark_reading(last + channel);
         }
         self.stretch.values[last..].copy_from_slice(&self.held);

@@ -147,7 +147,9 @@ pub(in super::super) fn open(
     let mut directions = Directions::default();
     part.splits = profile(&part, &log, options, &mut profiles, &mut directions)?;
     log.summary.counters = part.names_of(match &options.log.counters {
-        None if options.adapts() && !options.is_plain_log() => directions.counters().collect(),
+        None if options.adapts() && !options.is_plain_log() => {
+            directions.counters(options.log.anomalies).collect()
+        }
         written => part.named_columns("counters", written.as_ref())?,
     });
     part.log = Some(log);
