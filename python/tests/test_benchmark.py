@@ -255,3 +255,15 @@ def test_python_is_set_up_only_for_the_methods_that_need_it(tmp_path, monkeypatc
     study = {"scenario": scenario, "axes": {"tiers.global.policy": ["fedavg", "mifa"]}, "seeds": {"repeats": 1}}
     done = hcddl.study(study, on=hcddl.Devices(hosts, python=sys.executable), out=tmp_path / "out")
     assert done.runs["commits"].to_pylist() == [2, 2]
+
+
+def test_energy_needs_the_power_of_every_device():
+    with pytest.raises(hcddl.ScenarioError, match="load_watts"):
+        hcddl.study(small(), set={"rank_by": "energy", "devices.workers": "fixed(20ms)"})
+
+
+def test_a_steady_microsecond_wins_nothing():
+    scenario = {"topology": "flat(2)", "model": "softmax", "training": {"target_accuracy": 0.8, "rounds": 300}}
+    axes = {"devices.workers": ["fixed(20ms)", "fixed(20001us)"]}
+    study = hcddl.study({"scenario": scenario, "axes": axes, "seeds": {"repeats": 3}}, set={"evaluation.every": 1})
+    assert "Undecided" in study.answer

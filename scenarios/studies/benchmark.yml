@@ -8,7 +8,7 @@ scenario:
   partition: dirichlet(0.3)
   topology: {name: tree, workers: 16}
   training: {max_time: 15s, target_accuracy: 0.9, batch_size: 16, local: {steps: 5}}
-  devices: {workers: fixed(20ms), servers: pc, heterogeneity: "uniform(1, 2)"}
+  devices: {workers: {name: fixed, step_time: 20ms, idle_watts: 3, load_watts: 6}, servers: pc, heterogeneity: "uniform(1, 2)"}
   # The WAN lies before the global server, so a flat method's clients cross it just as a tree's local servers do.
   injections: [{where: global, add: 25ms}]
   deploy: {paced: true}

@@ -57,6 +57,11 @@ impl Cost {
             Some(("devices measure only the time to the target", "add `--set rank_by=time`"))
         } else if self == Self::WanBytes && plan.peers.is_some() {
             Some(("peers have no global server, whose links count as the WAN", "choose another cost"))
+        } else if self == Self::Energy && plan.hosts.iter().any(|host| host.device.load_watts == 0.0) {
+            Some((
+                "some devices draw no power, so their work would be free",
+                "give them `idle_watts` and `load_watts`, or name a device such as `pi-4b`",
+            ))
         } else {
             None
         }

@@ -14,6 +14,8 @@ use hcddl_stats::quantile::mean;
 const STALLED_FACTOR: f64 = 10.0;
 /// Differences below this come from rounding.
 const NEGLIGIBLE: f64 = 1e-9;
+/// A smaller saving would be printed as a factor of 1.00. Two codings of one method can differ steadily by microseconds.
+const SAVING_MIN: f64 = 0.005;
 
 /// What is known about a run's cost.
 #[derive(Clone, Copy)]
@@ -44,12 +46,14 @@ pub struct Contrast {
     pub gain: f64,
     /// `None` with one seed.
     pub interval: Option<Interval>,
+    /// The least gain that can win.
+    pub gain_min: f64,
 }
 
 impl Contrast {
     pub fn reversed(self) -> Self {
         let interval = self.interval.map(|ends| Interval { low: -ends.high, high: -ends.low });
-        Self { first: self.second, second: self.first, gain: -self.gain, interval }
+        Self { first: self.second, second: self.first, gain: -self.gain, interval, ..self }
     }
 
     /// Whether every pair of runs has the same cost.
@@ -58,7 +62,7 @@ impl Contrast {
     }
 
     pub fn is_decided(&self) -> bool {
-        self.interval.is_some_and(|interval| interval.low > NEGLIGIBLE)
+        self.gain >= self.gain_min && self.interval.is_some_and(|interval| interval.low > NEGLIGIBLE)
     }
 }
 
@@ -133,7 +137,8 @@ impl Judge<'_> {
         let margin = design.student_margin(&seen, self.tail).map(|margin| self.widening * margin);
         let interval =
             margin.map(|margin| Interval { low: mean(&least) - margin, high: mean(&most) + margin });
-        let contrast = Contrast { first, second, gain: mean(&seen), interval };
+        let gain_min = if matches!(self.criterion, Criterion::Score(_)) { 0.0 } else { SAVING_MIN };
+        let contrast = Contrast { first, second, gain: mean(&seen), interval, gain_min };
         Some(if contrast.gain >= 0.0 { contrast } else { contrast.reversed() })
     }
 }
