@@ -36,8 +36,14 @@ fn a_log_with_times_reports_chance() {
 
 #[test]
 #[ignore = "gate: takes many seconds"]
-fn a_log_without_times_reports_chance() {
-    reports_chance("", &blocks(|_, _| String::new()), "ordered");
+fn a_log_without_times_reports_chance_with_the_flag_that_init_names() {
+    let (farms, flag) = (Farms::new(), "--data-option ordered=true");
+    write(&farms.path("rows.csv"), format!("a,b,c,d,state\n{}", blocks(|_, _| String::new()).concat()));
+    farms.run(&["init", "-", "--data=rows.csv", "--label=state"], true, &[flag]);
+    farms.run(&["init", "--data=rows.csv", "--label=state", &flag.replace(' ', "=")], true, &[]);
+    farms.run(&["sim", "scenario.yml", "--out=run"], true, &[]);
+    let auroc = farms.json("run/summary.json")["metrics"]["auroc"].as_f64().unwrap();
+    assert!((auroc - 0.5).abs() < 0.25, "{auroc}");
 }
 
 #[test]
@@ -56,7 +62,7 @@ fn a_log_with_few_episodes_gets_a_longer_test_period() {
         format!("a,b,c,d,state\n{}", blocks(|_, _| String::new())[..600].concat()),
     );
     farms.run(
-        &["init", "-", "--data=rows.csv", "--label=state"],
+        &["init", "-", "--data=rows.csv", "--label=state", "--data-option=ordered=true"],
         true,
         &["changes too rarely", "test_fraction: 0."],
     );
@@ -92,7 +98,7 @@ fn houses(outliers: usize) -> Farms {
 #[test]
 fn a_sorted_table_is_no_log_and_its_sites_keep_their_levels() {
     let farms = houses(usize::MAX);
-    farms.run(&["init", "--data=rows.csv", "--target=price", "--site=town"], true, &["sorted by `area`"]);
+    farms.run(&["init", "--data=rows.csv", "--target=price", "--site=town"], true, &["split at random"]);
     farms.run(&["sim", "scenario.yml", "--out=run"], true, &[]);
     assert!(farms.json("run/summary.json")["metrics"]["r2"].as_f64().unwrap() > 0.9);
     farms.run(

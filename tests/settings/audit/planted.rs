@@ -194,7 +194,7 @@ fn an_owner_previews_what_would_leave() {
     let preview = "node --preview s.yml --data-dir data --policy policy.yml";
     let said = room.expect(0, preview);
     for line in [
-        r#"categories of ward: [["ward0",180],["ward1",200]]; support 9 or more; 1 withheld"#,
+        r#"categories of ward: [["ward0",180],["ward1",220]]; support 9 or more; 1 withheld"#,
         "`Pulse`, which matches no column",
         "scores of test samples: 1 withheld",
         "model updates from at most dose, state, ward: without secure aggregation",

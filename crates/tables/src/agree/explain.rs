@@ -48,7 +48,11 @@ pub(crate) fn feature(feature: &Feature, own: &Encoding, missing: u64) -> String
         Kind::Date => (date(feature, own), format!("filled with {}", Cell::Date(fill.round()))),
     };
     let marked = if feature.indicator { " and marked by an extra input" } else { "" };
-    let missing = if missing > 0 { format!("; {missing} missing, {filled}{marked}") } else { String::new() };
+    let missing = match missing {
+        0 if feature.indicator => format!("; missing cells are {filled}{marked}"),
+        0 => String::new(),
+        _ => format!("; {missing} missing, {filled}{marked}"),
+    };
     format!("{}, {encoding}{missing}", feature.kind.name())
 }
 
