@@ -84,8 +84,10 @@ fn four_hospitals_federate_through_one_port() {
                 host,
                 &format!("$0 predict $(ls -d .hcddl/site/runs/* | tail -1) {site}/test.csv --out p.csv"),
             );
-            let accuracy = summary(run)["evaluation"]["sites"][at]["metrics"]["accuracy"].as_f64().unwrap();
-            assert!(said.contains(&format!("accuracy {accuracy:.4}")), "{said}");
+            let accuracy = summary(run)["evaluation"]["sites"][at]["metrics"]["accuracy"].as_f64();
+            // Its scores would count its three healthy test patients.
+            assert_eq!(accuracy.is_none(), site == "switzerland");
+            assert!(accuracy.is_none_or(|own| said.contains(&format!("accuracy {own:.4}"))), "{said}");
         }
     }
 

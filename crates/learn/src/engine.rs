@@ -234,7 +234,9 @@ impl Engine {
         let is_weighted =
             plan.split.is_none() && !plan.overlap && !behaviour.has(Legacy::WeightedProbabilities);
         // A network that fits its rows closely follows a weighted loss only in part, so its probabilities could not be corrected.
-        if is_weighted && dataset.choice.options.get("class_weights").is_some_and(|rule| rule.is_string()) {
+        network.adjusts_logits =
+            dataset.choice.options.get("class_weights").is_some_and(|rule| rule.is_string());
+        if is_weighted {
             network.class_shifts = network
                 .class_weights
                 .iter()

@@ -236,6 +236,18 @@ impl Tally {
         }
     }
 
+    /// As [`Self::add_logits`], where the probabilities are those of the logits less `shifts`.
+    #[doc(hidden)]
+    pub fn add_shifted_logits(&mut self, wanted: Statistics, logits: &[f32], shifts: &[f32], truth: usize) {
+        // Two classes keep their order, and their threshold refers to the logits.
+        if shifts.len() <= 2 {
+            return self.add_logits(wanted, logits, truth);
+        }
+        let shifted = Vec::from_iter(logits.iter().zip(shifts).map(|(logit, shift)| logit - shift));
+        self.add_logits(Statistics { histograms: false, ..wanted }, logits, truth);
+        self.add_logits(Statistics { confusion: false, ..wanted }, &shifted, truth);
+    }
+
     /// Counts a binary classification from the probability of the positive class.
     pub fn add_probability(&mut self, wanted: Statistics, probability: f32, is_positive: bool) {
         if wanted.confusion {

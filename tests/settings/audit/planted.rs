@@ -87,7 +87,7 @@ fn check(data: Data, variant: usize) {
         room.path(&format!("{site}/data/{split}.{}", if data == Data::Text { "jsonl" } else { "csv" }))
     };
     write(&file("west", "train"), rows(data, 24, None));
-    write(&file("west", "test"), rows(data, 10, None));
+    write(&file("west", "test"), rows(data, 2 * FLOOR as usize, None));
     write(&file("east", "test"), rows(data, 1, Some(1)));
     room.expect(0, "deploy token tokens");
     let join = format!("--join 127.0.0.1:{}", free_ports(1).unwrap()[0]);

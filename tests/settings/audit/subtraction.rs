@@ -118,9 +118,8 @@ fn scores_count_no_rare_class_and_no_loss_leaves_without_metrics() {
             "topology": "flat(2)", "model": "softmax", "training": {"rounds": 2}, "deploy": {"data": "local", "threads": 1},
             "dataset": {"name": "table", "label": "state"},
         });
-        if !has_metrics {
-            scenario["evaluation"] = json!({"metrics": ["train_loss"]});
-        }
+        scenario["evaluation"]["metrics"] =
+            if has_metrics { json!(["f1", "train_loss"]) } else { json!(["train_loss"]) };
         write(&room.path("s.yml"), scenario.to_string());
         room.expect(0, "deploy token tokens");
         let join = format!("--join 127.0.0.1:{}", free_ports(1).unwrap()[0]);

@@ -74,7 +74,7 @@ impl Engine {
             (Targets::Classes(classes), _) => {
                 for (logits, class) in outputs.chunks_exact(width).zip(classes).filter(|(_, c)| **c != IGNORE)
                 {
-                    tally.add_logits(wanted, logits, *class as usize);
+                    tally.add_shifted_logits(wanted, logits, &self.network.class_shifts, *class as usize);
                 }
             }
             (Targets::Values(values), Task::Classification(_)) => {

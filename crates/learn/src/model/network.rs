@@ -27,8 +27,10 @@ pub struct Network {
     frozen_len: usize,
     /// Factors on the gradient of each class's samples; empty for none. Reported losses are not weighted.
     pub(crate) class_weights: Vec<f32>,
-    /// If any, these are taken off the logits instead (A. Menon et al.: Long-tail learning via logit adjustment, 2021).
+    /// If any, probabilities and losses are those of the logits less these.
     pub(crate) class_shifts: Vec<f32>,
+    /// So is the gradient, without the weights (A. Menon et al.: Long-tail learning via logit adjustment, 2021).
+    pub(crate) adjusts_logits: bool,
     /// It computes in place of the chain, which then only has its sizes.
     pretrained: Option<Box<dyn PretrainedModel>>,
 }
@@ -153,6 +155,7 @@ impl Network {
             frozen_len: 0,
             class_weights: Vec::new(),
             class_shifts: Vec::new(),
+            adjusts_logits: false,
             pretrained: None,
         }
     }
@@ -432,8 +435,13 @@ impl Network {
             let shifted = Vec::from_iter(
                 outputs.iter().zip(self.class_shifts.iter().cycle()).map(|(logit, shift)| logit - shift),
             );
-            loss.sum = self.loss.apply(isa, &shifted, &batch.targets, self.chain.output_len(), delta).sum;
-            return loss;
+            let mut adjusted = delta.to_vec();
+            loss.sum =
+                self.loss.apply(isa, &shifted, &batch.targets, self.chain.output_len(), &mut adjusted).sum;
+            if self.adjusts_logits {
+                delta.copy_from_slice(&adjusted);
+                return loss;
+            }
         }
         if let (Targets::Classes(classes), [_, ..]) = (&batch.targets, &self.class_weights[..]) {
             for (row, class) in delta.chunks_exact_mut(self.class_weights.len()).zip(classes) {

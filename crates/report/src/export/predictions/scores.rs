@@ -124,7 +124,10 @@ impl Scoring {
                         Vec::from_iter(all.numbers.iter().enumerate().map(|(class, (_, column))| {
                             math::ln(column[row].max(1e-300) * model.class_weight(class)) as f32
                         }));
-                    self.tally.add_logits(wanted, &logits, label);
+                    let shifts = Vec::from_iter(
+                        (0..logits.len()).map(|class| math::ln(model.class_weight(class)) as f32),
+                    );
+                    self.tally.add_shifted_logits(wanted, &logits, &shifts, label);
                     let best = (0..logits.len())
                         .fold(0, |best, class| if logits[class] > logits[best] { class } else { best });
                     self.count(f64::from(best != label), block);
