@@ -48,9 +48,10 @@ pub(super) fn recognise(
         if !is_written("test") {
             cx.warn("the rows seem to be in time order, but a private run holds out random ones, so its score may be too high; name a file of later rows with --test");
         }
-    } else if !["group", "time", "ordered", "test_rows"].into_iter().any(is_written) {
-        warnings.iter().for_each(|warning| cx.warn(warning));
-        options.extend(dependence.map(|dependence| {
+    } else if !["group", "time", "test_rows"].into_iter().any(is_written) {
+        let is_open = !is_written("ordered");
+        warnings.iter().filter(|_| is_open).for_each(|warning| cx.warn(warning));
+        options.extend(dependence.filter(|_| is_open).map(|dependence| {
             let (key, value, finding, held) = match dependence {
                 Dependence::Group(name) => (
                     "group",

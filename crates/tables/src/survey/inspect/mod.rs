@@ -26,7 +26,7 @@ pub enum Dependence {
     Group(String),
     /// This column has the times of a log.
     Time(String),
-    /// The file is sorted by such a column, which has gaps.
+    /// The file is sorted by such a column, which has gaps, or the user says that it is in order.
     Order,
 }
 
@@ -55,7 +55,9 @@ pub fn inspect(options: &TableOptions) -> Result<Findings> {
         return Ok(found);
     }
     let subject = sample.subject(&mut found.warnings).map(|column| Dependence::Group(column.name.clone()));
-    found.dependence = subject.or_else(|| sample.log(&mut found.warnings));
+    found.dependence = subject
+        .or(options.roles.ordered.then_some(Dependence::Order))
+        .or_else(|| sample.log(&mut found.warnings));
     found.personal = sample.personal(options, found.dependence.as_ref());
     found.test_fraction = found.dependence.as_ref().and_then(|dependence| sample.test_fraction(dependence));
     let is_telling = |site: &&Column| {
