@@ -27,6 +27,7 @@ pub(super) type Placed<'a> = (u64, Option<(usize, Stamp)>, &'a Record);
 /// A record in one allocation.
 struct Packed {
     row: u64,
+    sensor: usize,
     cells: Box<str>,
 }
 
@@ -40,11 +41,12 @@ impl Packed {
                 other => write!(cells, "t{other}\0"),
             };
         }
-        Self { row: record.row, cells: cells.into() }
+        Self { row: record.row, sensor: record.sensor, cells: cells.into() }
     }
 
     fn unpack(&self, to: &mut Record) {
         to.start(self.row);
+        to.sensor = self.sensor;
         for cell in self.cells.split_terminator('\0') {
             to.push(
                 cell.strip_prefix('n')
