@@ -55,6 +55,9 @@ class Log:
         name, rows = self.series[number % len(self.series)]
         values = self.frame[name][rows].reindex(self.frame.index).ffill()
         usual = values[: self.known]
+        # Sizes refer to the readings without glitches.
+        low, high = usual.quantile([0.01, 0.99])
+        usual = usual.where(usual.between(low - 10 * (high - low), high + 10 * (high - low)))
         rise = (fault["size"] or 0) * usual.std()
         if fault["kind"] == "unusual hour":
             hours = usual.groupby(self.hour[: self.known]).mean().reindex(range(24)).to_numpy()

@@ -253,8 +253,10 @@ def test_python_is_set_up_only_for_the_methods_that_need_it(tmp_path, monkeypatc
     hosts.write_text("".join(f"h{at} ansible_connection=local hcddl_address=127.0.0.1\n" for at in range(2)))
     scenario = {"topology": "flat(1)", "model": "softmax", "training": {"rounds": 2}}
     study = {"scenario": scenario, "axes": {"tiers.global.policy": ["fedavg", "mifa"]}, "seeds": {"repeats": 1}}
-    done = hcddl.study(study, on=hcddl.Devices(hosts, python=sys.executable), out=tmp_path / "out")
-    assert done.runs["commits"].to_pylist() == [2, 2]
+    # This process would ship the components of all other tests.
+    devices = f"hcddl.Devices('hosts.ini', python={sys.executable!r})"
+    code = f"import hcddl; print(hcddl.study({study}, on={devices}, out='out').runs['commits'].to_pylist())"
+    assert subprocess.check_output([sys.executable, "-c", code], cwd=tmp_path, text=True).endswith("[2, 2]\n")
 
 
 def test_energy_needs_the_power_of_every_device():

@@ -149,8 +149,10 @@ def test_anomalies_are_found_and_name_their_column():
         save(frame, f"pi{site}/log.csv")
     summary = train("--anomalies --label fault", "")
     found, truth = predict("logs/pi2/log.csv")[2409:], frame.fault[2409:]
-    area = roc_auc_score(truth, found.score)
-    assert area > 0.98 and summary["metrics"]["site_auroc[pi2]"] == pytest.approx(area, abs=2e-3)
+    assert roc_auc_score(truth, found.score) > 0.98
+    # A run's scores adapt from the first test row on.
+    area = roc_auc_score(truth, predict("- --site pi2", text=frame[2400:].to_csv(index=False)).score[9:])
+    assert summary["metrics"]["site_auroc[pi2]"] == pytest.approx(area, abs=2e-3)
     assert found.prediction.loc[2670:].mean() < 0.05 and found.prediction[truth == 1].mean() > 0.9
     assert found["columns"].loc[2605:2650].str.startswith("hum").all()
     assert (

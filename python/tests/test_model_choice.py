@@ -35,7 +35,7 @@ def test_sites_get_their_own_level_and_a_baseline():
     assert r2_score(rows.y, found) > 0.8
     assert predict("- --site 9", text=rows.to_csv(index=False, header=False)).prediction.equals(found)
     assert predict("-", text=rows.assign(site=9).to_csv(index=False)).prediction.equals(found)
-    assert "which site" in cli("predict run -", text=rows.to_csv(index=False), works=False).stderr
+    assert "mean level" in cli("predict run -", text=rows.to_csv(index=False)).stderr
     assert "names no site" in cli("predict run -", text=rows.assign(site="").to_csv(index=False)).stderr
     cli("deploy scenario.yml --local --out deployed")
     assert summary["weight_digest"] in Path("deployed/summary.json").read_text()
