@@ -4,7 +4,7 @@
 //! and an unknown name is answered with the allowed ones.
 
 use super::choice::{Choice, OptionError};
-use super::schema::Options;
+use super::schema::{Options, option_names};
 use serde::de::{Deserialize, Deserializer, Error};
 use serde::ser::{Serialize, Serializer};
 use serde_json::Value;
@@ -111,6 +111,15 @@ impl<B> Table<B> {
         let mut named =
             Choice { name: choice.name.clone(), options: choice.options.clone(), positional: vec![] };
         for (i, value) in choice.positional.iter().enumerate() {
+            // People who know Python write keyword arguments, which would reach the first option as text.
+            if let Some((key, value)) = value.as_str().and_then(|text| text.split_once('='))
+                && let (key, value) = (key.trim(), value.trim())
+                && (row.positional.contains(&key) || option_names(row.options).iter().any(|own| own == key))
+            {
+                let hint = format!("write `{{name: {}, {key}: {value}}}`", row.name);
+                let message = format!("parentheses take values without names, not `{key}={value}`");
+                return Err(OptionError { hint, ..OptionError::new("", message, "") });
+            }
             let Some(key) = row.positional.get(i) else {
                 return Err(OptionError {
                     key: String::new(),
@@ -353,6 +362,8 @@ mod tests {
         assert_eq!(named, Choice::from_value(&json!({"name": "ssp", "slack": 4})).unwrap());
         let error = table.resolve(&Choice::from_value(&json!("ssp(4, 5)")).unwrap()).unwrap_err();
         assert!(error.to_string().contains("takes 1 value"), "{error}");
+        let error = table.resolve(&Choice::from_value(&json!("ssp(slack = 4)")).unwrap()).unwrap_err();
+        assert!(error.to_string().contains("write `{name: ssp, slack: 4}`"), "{error}");
         let unknown = table.resolve(&Choice::named("sps")).unwrap_err();
         assert!(unknown.to_string().contains("did you mean `ssp`?"), "{unknown}");
     }
