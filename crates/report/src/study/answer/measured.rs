@@ -97,7 +97,7 @@ impl Answer<'_> {
         };
         let same = decided - reversed.len();
         let headline = format!(
-            "The conclusion {verdict} on the devices: {same} of {decided} decided comparisons have the same sign in both, and the measurements alone decide {confirmed} of these."
+            "The conclusion {verdict} on the devices: {same} of {decided} decided comparisons (decided by either study) have the same sign in both, and the measurements alone decide {confirmed} of these."
         );
         [headline].into_iter().chain(reversed).collect()
     }
