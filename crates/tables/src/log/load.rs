@@ -154,7 +154,7 @@ impl TableData {
             }
             train.set_refit(&all);
         }
-        test.look_back_a_day(&train);
+        test.look_back_a_day(&train, &schema.channels_among(&schema.reading.counters));
         let [train, test] = [train, test].map(|windows| loader.samples(windows, &self.parts[0]));
         Ok(DataSet { notes, names: schema.names(), ..DataSet::new(schema.shape(), train, test) }
             .with_account(Some(loader.account)))

@@ -210,8 +210,8 @@ impl Windows {
         moments
     }
 
-    /// Looks up the forecast "same time yesterday", also among `earlier` steps.
-    pub fn look_back_a_day(&mut self, earlier: &Self) {
+    /// Looks up the forecast "same time yesterday", also among `earlier` steps. A counter repeats yesterday's increase.
+    pub fn look_back_a_day(&mut self, earlier: &Self, are_counters: &[bool]) {
         let (how, day) = (&self.how, (DAY + self.how.step_us / 2) / self.how.step_us);
         if !how.has_dates() || day < 2 {
             return;
@@ -219,20 +219,24 @@ impl Windows {
         let all = earlier.stretches.iter().chain(&self.stretches);
         let known: BTreeMap<_, _> =
             all.map(|placed| ((placed.source, placed.stretch.first_tick), &placed.stretch.values)).collect();
-        let value = |index: usize, channel: usize| {
-            let (source, tick) =
-                (self.source(index), self.tick(index) - (-(how.horizon() as i64)).rem_euclid(day));
+        let value = |index: usize, channel: usize, back: i64| {
+            let (source, tick) = (self.source(index), self.tick(index) - back);
             let ((_, first), values) = known.range((source, i64::MIN)..=(source, tick)).next_back()?;
             values
                 .chunks_exact(how.channels)
                 .nth(usize::try_from(tick - first).ok()?)
                 .map(|step| step[channel])
         };
+        let horizon = how.horizon() as i64;
+        let guess = |index: usize, channel: usize| {
+            let (at, back) = (|back| value(index, channel, back), (-horizon).rem_euclid(day));
+            if are_counters[channel] { Some(at(0)? + at(back)? - at(back + horizon)?) } else { at(back) }
+        };
         self.yesterday = how
             .targets()
             .iter()
             .map(|(_, channel)| {
-                (0..self.len()).map(|index| value(index, *channel).unwrap_or(f32::NAN)).collect()
+                (0..self.len()).map(|index| guess(index, *channel).unwrap_or(f32::NAN)).collect()
             })
             .collect();
     }
