@@ -41,6 +41,8 @@ class Log:
         self.series = [(name, rows) for name, rows in series if self.frame[name][rows[rows < self.known]].std() > 0]
         self.frame = self.frame.astype({name: float for name, _ in self.series})
         self.clean = self.alarms(self.frame)
+        for time in np.unique(self.time[self.clean == 1]):
+            self.clean[abs(self.time - time) <= WINDOW * step_s] = 1
 
     def alarms(self, frame: pd.DataFrame) -> Any:
         with tempfile.TemporaryDirectory() as folder:
@@ -48,7 +50,7 @@ class Log:
             path.parent.mkdir()
             frame.to_csv(path, index=False)
             done = subprocess.run(["hcddl", "predict", self.run, path], capture_output=True, text=True, check=True)
-        return pd.read_csv(io.StringIO(done.stdout), skip_blank_lines=False).prediction.to_numpy()
+        return pd.read_csv(io.StringIO(done.stdout), skip_blank_lines=False).prediction.to_numpy(copy=True)
 
     def plant(self, frame: pd.DataFrame, fault: dict[str, Any], start: float, number: int) -> Any:
         """Returns the rows in which the fault should be found, or None if it has no place here."""
@@ -71,6 +73,8 @@ class Log:
             return None
         start = self.time[rows[0]]
         rows = rows[self.time[rows] < start + fault["length_s"]]
+        if fault["kind"] == "long run" and (values[rows] - usual.quantile(0.9)).abs().mean() <= usual.std() / 2:
+            return None
         frame.loc[rows, name] = {
             "stuck value": values[rows[0] - 1],
             "long run": usual.quantile(0.9) + 0.05 * (values[rows] - usual.mean()),

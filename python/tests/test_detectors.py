@@ -106,3 +106,30 @@ def test_a_meter_may_start_again_every_day():
     assert "glitch" not in train("--anomalies", "")["said"]
     alarms = later().prediction
     assert "running total" in cli("check scenario.yml").stdout and alarms[40 * DAY + 20] and alarms.mean() < 0.05
+
+
+def test_a_column_that_begins_late_gets_faults_of_its_own_size():
+    write(x=np.where(STEPS < KNOWN // 2, np.nan, noise()), y=noise(1))
+    train("--anomalies", "")
+    x, starts, clean = noise(), STEPS[KNOWN + 20 : -20 : 50], later().prediction
+    write(x=np.where(STEPS < KNOWN // 2, np.nan, x + np.isin(STEPS, starts) * 6 * x.std()), y=noise(1))
+    is_new = later().prediction > clean
+    assert trial()["spike", 6] > np.mean([is_new.loc[at : at + 9].any() for at in starts]) - 0.3
+
+
+def test_no_long_run_is_planted_where_the_column_runs_anyway():
+    write(x=np.where((STEPS > 0.7 * KNOWN) | (STEPS % 20 < 8), 10, 0) + noise())
+    train("--anomalies", "")
+    assert ("long run", None) not in trial() and ("stuck value", None) in trial()
+
+
+def test_the_run_says_when_its_test_rows_are_too_few_for_the_trial():
+    save(room().iloc[:600])
+    train("--anomalies")
+    assert "later rows can differ" in cli("sim scenario.yml").stdout
+
+
+def test_yesterday_of_a_counter_is_its_increase():
+    write(x=500 + np.cumsum(np.where(STEPS % DAY < 20, 3, 1) + noise() / 10))
+    scores = train("--forecast x --horizon 1h")["metrics"]
+    assert scores["mae_yesterday"] < scores["mae_no_change"] / 5

@@ -250,8 +250,15 @@ pub(crate) fn planted(record: &RunRecord) -> Option<Grid> {
             vec![size, Some(time(own.length_s)), Some(format!("{} of {}", own.found, own.planted)), delay],
         )
     }));
+    // Faults that share their rows are found or missed together, so their count overstates the evidence.
+    let overlap = trial.faults.iter().any(|own| own.planted as f64 * own.length_s > 2.0 * trial.watched_s);
+    let doubt = if overlap {
+        ". These rows are so few that the long faults overlap, so later rows can differ widely"
+    } else {
+        ""
+    };
     grid(
-        &format!("In its test rows, the model {trial}"),
+        &format!("In its test rows, the model {trial}{doubt}"),
         "planted fault",
         &["size", "length", "found", "median delay"],
         &rows,

@@ -53,19 +53,19 @@ impl Detector<'_> {
         alarms
     }
 
-    /// The steps until a fault at the first of these windows raises an alarm that the `clean` rows do not.
+    /// The steps until a fault at the first of these windows raises an alarm where none rings `anyway`.
     fn delay(
         mut self,
         sensor: &Sensor,
         fault: (Fault, i64),
         windows: &[Window<'_>],
-        clean: &[bool],
+        anyway: &[bool],
     ) -> Option<i64> {
         let (channels, (start, first)) = (self.how.channels, windows[0]);
         let before = &first[first.len() - 2 * channels..];
         let watched = if fault.1 == 1 { self.how.window as i64 } else { fault.1 };
         let len = windows.iter().take_while(|(tick, _)| tick - start < watched).count();
-        windows[..len].chunks(32).zip(clean.chunks(32)).find_map(|(some, clean)| {
+        windows[..len].chunks(32).zip(anyway.chunks(32)).find_map(|(some, anyway)| {
             let planted = Vec::from_iter(some.iter().map(|(tick, steps)| {
                 let mut steps = steps.to_vec();
                 for (row, back) in steps.rchunks_exact_mut(channels).zip(0..) {
@@ -74,7 +74,7 @@ impl Detector<'_> {
                 (*tick, steps)
             }));
             let found =
-                self.alarms(&planted).iter().zip(clean).position(|(alarm, anyway)| *alarm && !anyway)?;
+                self.alarms(&planted).iter().zip(anyway).position(|(alarm, anyway)| *alarm && !anyway)?;
             Some(some[found].0 - start)
         })
     }
@@ -141,19 +141,28 @@ impl Engine {
             let features = schema.channel_features().into_iter().map(|at| &schema.features[at]).enumerate();
             let numbers = features.filter(|(_, feature)| feature.kind == Kind::Numeric);
             let sensors = Vec::from_iter(numbers.filter_map(|(channel, feature)| {
-                known.sensor(source, channel, schema.reading.counters.contains(&feature.name))
+                known.sensor(source, channel, feature, schema.reading.counters.contains(&feature.name))
+            }));
+            // A fault that only lengthens a false alarm has not been found.
+            let anyway = Vec::from_iter((0..clean.len()).map(|at| {
+                clean[at.saturating_sub(how.window)..clean.len().min(at + how.window + 1)].contains(&true)
             }));
             let mut seen = 0;
             for (at, kind, sensor) in
                 places(&windows, &sensors, count, number * count, (&lengths, how.step_us))
             {
                 detector.alarms(&windows[std::mem::replace(&mut seen, at)..at]);
-                if !clean[at] && !test.is_anomalous(own[at]) {
+                let during =
+                    windows[at..].iter().take_while(|(tick, _)| tick - windows[at].0 < lengths[kind]);
+                if !anyway[at]
+                    && !test.is_anomalous(own[at])
+                    && sensor.is_changed_by(Fault::ALL[kind], during.map(|(_, steps)| *steps))
+                {
                     delays[kind].push(detector.clone().delay(
                         sensor,
                         (Fault::ALL[kind], lengths[kind]),
                         &windows[at..],
-                        &clean[at..],
+                        &anyway[at..],
                     ));
                 }
             }

@@ -1,6 +1,7 @@
 //! Standard faults, as changes to the readings of one channel.
 
 use super::{Source, Windows};
+use crate::dataset::table::Feature;
 use crate::dataset::table::Moments;
 use crate::dataset::table::log::{DAY, HOUR};
 
@@ -49,10 +50,24 @@ impl Fault {
     }
 }
 
+#[derive(Clone, Copy)]
+struct Channel {
+    at: usize,
+    of: usize,
+    is_counter: bool,
+}
+
+impl Channel {
+    /// A window's last reading, or a counter's last increase.
+    fn last(self, steps: &[f32]) -> f64 {
+        let at = |back: usize| f64::from(steps[steps.len() - back * self.of + self.at]);
+        if self.is_counter { at(1) - at(2) } else { at(1) }
+    }
+}
+
 /// What is usual for a channel of one device in training. Of a counter, it describes the increases.
 pub struct Sensor {
-    channel: usize,
-    is_counter: bool,
+    channel: Channel,
     moments: Moments,
     decile: f64,
     /// The first of the quietest hours, and how much busier the busiest are. `None` without a clear daily routine.
@@ -73,14 +88,22 @@ impl Sensor {
                 .is_some_and(|(first, _)| first == hour(tick, step_us) && first != hour(tick - 1, step_us))
     }
 
+    /// Whether a fault would set these windows apart. A long run is none where the column is that high anyway.
+    #[must_use]
+    pub fn is_changed_by<'a>(&self, fault: Fault, windows: impl Iterator<Item = &'a [f32]>) -> bool {
+        let distance = |steps| Moments::constant((self.channel.last(steps) - self.decile).abs(), 1);
+        fault != Fault::LongRun || Moments::from_iter(windows.map(distance)).mean > self.moments.std() / 2.0
+    }
+
     /// Changes a row that is `age` steps into a fault of so many `steps`. The fault began after the row `before`.
     pub fn plant(&self, (fault, steps): (Fault, i64), age: i64, before: &[f32], row: &mut [f32]) {
-        if age < 0 || age >= steps && !self.is_counter {
+        let Channel { at, is_counter, .. } = self.channel;
+        if age < 0 || age >= steps && !is_counter {
             return;
         }
-        let (value, before) = (f64::from(row[self.channel]), f64::from(before[self.channel]));
-        let (base, times) = if self.is_counter { (before, (age + 1).min(steps) as f64) } else { (0.0, 1.0) };
-        row[self.channel] = match fault {
+        let (value, before) = (f64::from(row[at]), f64::from(before[at]));
+        let (base, times) = if is_counter { (before, (age + 1).min(steps) as f64) } else { (0.0, 1.0) };
+        row[at] = match fault {
             Fault::Spike(size) | Fault::Step(size) => value + times * size * self.moments.std(),
             Fault::Stuck => before,
             // Some noise stays, or this would be a stuck value too.
@@ -102,15 +125,15 @@ impl Windows {
 
     /// `None` for a channel that never changes. Only samples count, so glitches do not.
     #[must_use]
-    pub fn sensor(&self, source: Source, channel: usize, is_counter: bool) -> Option<Sensor> {
+    pub fn sensor(&self, source: Source, at: usize, feature: &Feature, is_counter: bool) -> Option<Sensor> {
         let (how, mut hours, mut values) = (&self.how, [Moments::default(); 24], Vec::new());
-        for index in (0..self.len()).filter(|index| self.source(*index) == source) {
-            let at =
-                |back: usize| f64::from(self.readings(index)[(how.window - back) * how.channels + channel]);
-            let (value, own) = (
-                if is_counter { at(1) - at(2) } else { at(1) },
-                hour(self.tick(index), how.step_us) as usize,
-            );
+        let channel = Channel { at, of: how.channels, is_counter };
+        // Until a sensor first reports, its channel has the value of a missing cell.
+        let missing = ((feature.fill.unwrap_or(feature.mean) - feature.mean) / feature.std) as f32;
+        let own = (0..self.len()).filter(|index| self.source(*index) == source);
+        for index in own.skip_while(|index| self.readings(*index)[at] == missing) {
+            let (value, own) =
+                (channel.last(self.readings(index)), hour(self.tick(index), how.step_us) as usize);
             hours[own] = hours[own].merge(Moments::constant(value, 1));
             values.push(value);
         }
@@ -125,7 +148,6 @@ impl Windows {
             (!how.periods_us.is_empty() && rise > moments.std() / 2.0).then_some((periods[0].0, rise));
         Some(Sensor {
             channel,
-            is_counter,
             moments,
             decile: *values.select_nth_unstable_by(rank, f64::total_cmp).1,
             quiet,
