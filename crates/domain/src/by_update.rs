@@ -22,6 +22,7 @@ impl<T> Default for ByUpdate<T> {
 }
 
 impl<T> ByUpdate<T> {
+    #[inline]
     fn find(&self, id: UpdateId) -> Option<usize> {
         let guess = id.0.wrapping_sub(self.places.front()?.0.0) as usize;
         match self.places.get(guess) {

@@ -112,6 +112,7 @@ struct NodeTime {
 }
 
 impl NodeTime {
+    #[inline]
     fn settle(&mut self, now: Time) {
         let span = now.since(self.since);
         self.since = now;
@@ -127,6 +128,7 @@ impl NodeTime {
     }
 
     /// Whether its time goes into a job.
+    #[inline]
     fn is_busy(&self) -> bool {
         self.jobs > 0 && self.awake && !self.down
     }
@@ -137,11 +139,22 @@ impl NodeTime {
     }
 }
 
+/// The key is nearly always there, and a look-up is cheaper than an entry.
+#[inline]
+fn add<K: Ord>(totals: &mut BTreeMap<K, u64>, key: K, amount: u64) {
+    if let Some(total) = totals.get_mut(&key) {
+        *total += amount;
+    } else {
+        totals.insert(key, amount);
+    }
+}
+
 fn trains(plan: &Plan) -> Vec<bool> {
     plan.nodes.iter().map(|node| node.shard.is_some()).collect()
 }
 
 // The pure core carries the books for metrics; only the simulator keeps them.
+// This crate is optimised for size, so what every event calls is inlined into the crates that are optimised for speed.
 impl Account {
     pub fn new(plan: &Plan) -> Self {
         let nodes =
@@ -245,6 +258,7 @@ impl Account {
 
     /// Events since the last commit of the root, if they are so many that nothing will come of more.
     #[must_use]
+    #[inline]
     pub fn in_vain(&self) -> Option<u64> {
         let waited = self.events - self.last_commit;
         self.are_too_many(waited).then_some(waited)
@@ -252,6 +266,7 @@ impl Account {
 
     /// Whether so many events should have brought the run on.
     #[must_use]
+    #[inline]
     pub fn are_too_many(&self, events: u64) -> bool {
         let usual = self.longest_wait.max(self.nodes.len() as u64);
         events > PATIENCE.max(usual.saturating_mul(1000))
@@ -262,6 +277,7 @@ impl Account {
         self.last_commit = self.events;
     }
 
+    #[inline]
     pub fn job_started(&mut self, now: Time, node: NodeId) {
         self.change(now, node, |time| {
             time.awake = true;
@@ -269,16 +285,18 @@ impl Account {
         });
     }
 
+    #[inline]
     pub fn job_ended(&mut self, now: Time, node: NodeId) {
         self.change(now, node, |time| time.jobs = time.jobs.saturating_sub(1));
     }
 
     /// A message is on its way.
+    #[inline]
     pub fn sent(&mut self, plan: &Plan, now: Time, from: NodeId, to: NodeId, bytes: u64) {
         self.messages += 1;
         let (a, b) = (&plan.nodes[from.index()], &plan.nodes[to.index()]);
         let link = if a.role == Role::Peer { (0, true) } else { (a.depth.max(b.depth), a.depth > b.depth) };
-        *self.bytes.entry(link).or_insert(0) += bytes;
+        add(&mut self.bytes, link, bytes);
         self.bytes_in[to.index()] += bytes;
         let sender = &mut self.nodes[from.index()];
         sender.settle(now);
@@ -299,12 +317,14 @@ impl Account {
     }
 
     /// A message has left its sender.
+    #[inline]
     pub fn departed(&mut self, now: Time, from: NodeId) {
         let time = &mut self.nodes[from.index()];
         time.settle(now);
         time.sends = time.sends.saturating_sub(1);
     }
 
+    #[inline]
     pub fn arrived(&mut self, now: Time, to: NodeId) {
         let time = &mut self.nodes[to.index()];
         if !time.awake {
@@ -322,6 +342,7 @@ impl Account {
     }
 
     /// Takes note of a training job's end.
+    #[inline]
     pub fn trained(&mut self, node: NodeId, trained: &Trained) {
         self.client_fits += 1;
         self.gradient_steps += trained.steps;
@@ -360,6 +381,7 @@ impl Account {
     }
 
     /// Takes note of a commit; returns the bytes that came in since the last one.
+    #[inline]
     pub fn committed(&mut self, node: NodeId, commit: &Commit, is_root: bool, counts_updates: bool) -> u64 {
         if counts_updates {
             self.updates_committed += commit.contributors.len() as u64;
@@ -381,8 +403,7 @@ impl Account {
             let of_one = commit.contributors.chunk_by(|a, b| a.node == b.node).map(<[_]>::len).max();
             self.most_at_once = self.most_at_once.max(of_one.unwrap_or(0) as u64);
             for contribution in &commit.contributors {
-                let staleness = commit.staleness(contribution);
-                *self.staleness.entry(staleness).or_insert(0) += 1;
+                *self.staleness.entry(commit.staleness(contribution)).or_insert(0) += 1;
             }
         }
         std::mem::take(&mut self.bytes_in[node.index()])

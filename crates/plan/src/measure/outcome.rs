@@ -65,7 +65,7 @@ pub trait Observer: Send {
 
     /// The bytes that have been sent to or from the root when it commits a version. It comes before that version's evaluation.
     #[doc(hidden)]
-    fn wan_bytes(&mut self, _version: Version, _bytes: u64) {}
+    fn wan_bytes(&mut self, _version: Version, _bytes: &dyn Fn() -> u64) {}
 
     /// A server pauses or continues.
     #[doc(hidden)]

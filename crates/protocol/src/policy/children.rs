@@ -129,10 +129,9 @@ impl Children {
         }
         for (counts, block) in self.blocks.iter().zip(all.chunks(BLOCK)) {
             if n < count(*counts) {
-                return block
-                    .iter()
-                    .filter(|(_, child)| count(Counts::of(child)) > 0)
-                    .nth(n)
+                let mut counted = block.iter().filter(|(_, child)| count(Counts::of(child)) > 0);
+                let behind = count(*counts) - 1 - n;
+                return if n <= behind { counted.nth(n) } else { counted.nth_back(behind) }
                     .map(|(id, _)| *id);
             }
             n -= count(*counts);

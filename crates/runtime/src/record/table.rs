@@ -226,14 +226,12 @@ fn header(columns: &[String]) -> String {
 }
 
 /// Appends a number with `least` digits or more. Not by `write!`, which took a twelfth of a timing-only asynchronous run.
-fn push_digits(line: &mut String, mut number: u64, least: usize) {
-    let (mut digits, mut start) = ([b'0'; 20], 20);
-    while number > 0 {
-        start -= 1;
-        digits[start] += (number % 10) as u8;
-        number /= 10;
-    }
-    line.push_str(str::from_utf8(&digits[start.min(20 - least)..]).expect("digits are text"));
+#[inline]
+fn push_digits(line: &mut String, number: u64, least: usize) {
+    let mut buffer = itoa::Buffer::new();
+    let digits = buffer.format(number);
+    (digits.len()..least).for_each(|_| line.push('0'));
+    line.push_str(digits);
 }
 
 /// Appends a field of numbers.

@@ -141,6 +141,7 @@ impl Tools {
     }
 
     /// What broke in a thing of the host's: nothing that follows means anything.
+    #[inline]
     pub fn problem(&self) -> Option<String> {
         self.host.as_ref().and_then(|host| host.problem())
     }

@@ -64,6 +64,7 @@ impl<J: Begun> Jobs<J> {
     }
 
     /// Adds a job under [`Jobs::next_key`], which it returns.
+    #[inline]
     pub fn insert(&mut self, job: J) -> u64 {
         let key = self.next_key();
         self.serial += 1;
@@ -88,6 +89,7 @@ impl<J: Begun> Jobs<J> {
     }
 
     /// Takes a job out; `None` if it was given up.
+    #[inline]
     pub fn remove(&mut self, key: u64) -> Option<J> {
         let found = self.places.get_mut(place(key))?;
         let (_, job) = found.take_if(|(of, _)| *of == key)?;

@@ -163,7 +163,7 @@ impl<'a, R: Runner> Carrier<'a> for Conductor<'a, R> {
                 self.models.insert(node, commit.model.clone());
             }
             if self.plan.peers.is_none() {
-                self.observer.wan_bytes(commit.version, self.core.account.wan_bytes());
+                self.observer.wan_bytes(commit.version, &|| self.core.account.wan_bytes());
             }
             let reason = self.probe_commit(node, &commit);
             if self.plan.peers.is_some() {

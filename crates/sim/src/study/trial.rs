@@ -155,7 +155,7 @@ impl Observer for Pruner<'_> {
         self.check(now.seconds(), self.trial.time_s_max);
     }
 
-    fn wan_bytes(&mut self, version: Version, bytes: u64) {
+    fn wan_bytes(&mut self, version: Version, bytes: &dyn Fn() -> u64) {
         self.watch.wan_bytes(version, bytes);
     }
 

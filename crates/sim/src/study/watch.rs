@@ -64,8 +64,8 @@ impl Observer for Watch {
         self.measured = kept.map(|(name, value)| (name.clone(), *value)).collect();
     }
 
-    fn wan_bytes(&mut self, version: Version, bytes: u64) {
-        self.wan_bytes.insert(version, bytes);
+    fn wan_bytes(&mut self, version: Version, bytes: &dyn Fn() -> u64) {
+        self.wan_bytes.insert(version, bytes());
     }
 
     fn span(&mut self, _: &TimelineSpan) {}

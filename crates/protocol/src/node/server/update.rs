@@ -165,6 +165,11 @@ impl Server {
     /// Puts the chosen updates in the order of their fold, and drops those that have no part in it.
     fn line_up(&mut self, chosen: &mut Vec<(UpdateId, f32)>, len: usize, out: &mut Effects) {
         let ServerState { pending, held, contributors, .. } = &mut self.state;
+        // An asynchronous server comes here for every update.
+        if let [(only, _)] = &chosen[..] {
+            contributors.clear();
+            return contributors.push(pending[only].from);
+        }
         // By sender, not by arrival: a synchronous round has the same bits whatever the interleaving.
         chosen.sort_by_cached_key(|(id, _)| (pending[id].from, *id));
         // Policies answer the last contributor differently; keep the one that arrived last at the end.

@@ -43,6 +43,7 @@ impl<'a> Phases<'a> {
 }
 
 impl Rule for Phases<'_> {
+    #[inline]
     fn job(&mut self, beginning: &Beginning<'_>, took: &mut Took) {
         let node = beginning.node;
         if took.recorded {
@@ -72,6 +73,7 @@ impl<'a> Device<'a> {
 }
 
 impl Rule for Device<'_> {
+    #[inline]
     fn job(&mut self, beginning: &Beginning<'_>, took: &mut Took) {
         if took.duration.is_none() {
             let mut stream = self.draws.stream(u64::from(beginning.node.0), beginning.number);
@@ -93,6 +95,7 @@ impl<'a> Heat<'a> {
 }
 
 impl Rule for Heat<'_> {
+    #[inline]
     fn job(&mut self, beginning: &Beginning<'_>, took: &mut Took) {
         let device = device(self.plan, beginning.node);
         if let (Some(thermal), Some(duration)) = (&device.thermal, took.duration) {

@@ -20,6 +20,7 @@ impl<'a> Latency<'a> {
 }
 
 impl Rule for Latency<'_> {
+    #[inline]
     fn message(&mut self, sending: &Sending<'_>, fate: &mut Fate) {
         let link = &self.plan.network.links[usize::from(sending.link)];
         // Pieces of an update leave one after another, and do not overtake each other: `samples` counts them.
@@ -52,6 +53,7 @@ impl<'a> Retransmissions<'a> {
 }
 
 impl Rule for Retransmissions<'_> {
+    #[inline]
     fn message(&mut self, sending: &Sending<'_>, fate: &mut Fate) {
         let link = &self.plan.network.links[usize::from(sending.link)];
         if fate.carried || link.loss == 0.0 {

@@ -119,6 +119,7 @@ impl<'a> Follow<'a> {
 }
 
 impl Rule for Follow<'_> {
+    #[inline]
     fn message(&mut self, sending: &Sending<'_>, fate: &mut Fate) {
         fate.latency = self.trip(sending.from, sending.to, sending.number, sending.message.lane());
         fate.carried = fate.latency.is_some();
