@@ -87,7 +87,6 @@ nav:
       - Parameter servers: algorithms/parameter-servers.md
       - All-reduce: algorithms/all-reduce.md
       - Decentralised learning: decentralised.md
-      - Reinforcement learning: reinforcement-learning.md
       - Differences from Flower and papers: algorithms/differences.md
   - Reference:
       - Commands: commands.md
@@ -110,6 +109,5 @@ nav:
       - studies.md
       - published-results.md
       - fidelity.md
-      - fidelity-devices.md
       - performance.md
   - troubleshooting.md
