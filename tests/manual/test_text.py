@@ -37,6 +37,11 @@ def test_pages_describe_the_present(page):
     assert [path for path in paths if not (ROOT / path).exists() and not (page.parent / path).exists()] == []
 
 
+def test_code_blocks_are_closed():
+    fences = {name(page): re.findall(r"^ *```", page.read_text("utf-8"), re.MULTILINE) for page in PAGES}
+    assert [page for page, own in fences.items() if len(own) % 2] == []
+
+
 def test_sources_name_pages_that_exist():
     folders = ["bench", "crates", "examples", "python/hcddl", "scenarios", "src"]
     files = [file for folder in folders for file in (ROOT / folder).rglob("*") if file.suffix in (".rs", ".py", ".yml")]
