@@ -1,7 +1,7 @@
 //! What became of the user's files: everything that was found is used, or left out for a stated reason.
 //!
 //! A reader counts what it finds where it reads, and what it uses where it makes samples. So a stage between them that discards
-//! without an entry shows as a difference, of which [`Account::close`] warns.
+//! without an entry shows as a difference, of which `Account::close` warns.
 
 use crate::dataset::DataSet;
 use crate::dataset::readers::{listed, quoted};

@@ -75,7 +75,7 @@ pub struct Reading {
     pub unnamed_columns: Option<usize>,
     /// False in the models of 0.2.0, which keep its reading of cells and record none of the following.
     pub is_exact: bool,
-    /// False in the models of 0.3.0; see [`Legacy::LossyReaders`].
+    /// False in the models of 0.3.0; see `Legacy::LossyReaders`.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub is_complete: bool,
     /// Probabilities are divided by the class weights. False in the models of 0.4.0, and where the weights had no effect.
