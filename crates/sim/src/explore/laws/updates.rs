@@ -4,7 +4,7 @@ use super::{At, Law, LawRow, World};
 use hcddl_domain::{Head, Message, NodeId, Version};
 use hcddl_plan::measure::outcome::Summary;
 use hcddl_plan::plan::Fault;
-use hcddl_protocol::node::kinds::UPDATE;
+use hcddl_protocol::node::kinds::{ASSIGN, CANCEL, FAILED, UPDATE};
 use hcddl_protocol::node::{Commit, Effect, Event};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -16,8 +16,8 @@ pub(super) const ONCE: LawRow = LawRow {
 
 pub(super) const KEPT: LawRow = LawRow {
     name: "kept",
-    says: "a received update is committed or explicitly dropped within 2n commits for n clients; without crashes \
-     no update is lost",
+    says: "a received update is committed or explicitly dropped within 2n commits for n clients, unless a job that \
+     began before it arrived still runs; without crashes no update is lost",
     build: |world| Box::new(Updates::new(world, false)),
 };
 
@@ -31,6 +31,9 @@ struct Updates<'a> {
     /// Drops that could not be told apart.
     dropped: BTreeMap<(NodeId, NodeId), usize>,
     commits: BTreeMap<NodeId, u64>,
+    /// The number of the job that each server's child is working on, among all `jobs` so far.
+    running: BTreeMap<(NodeId, NodeId), u64>,
+    jobs: u64,
     started: BTreeSet<NodeId>,
     /// Servers that have begun again: their versions do too, and updates on their former ones arrive.
     again: BTreeSet<NodeId>,
@@ -43,6 +46,10 @@ struct Waiting {
     void: bool,
     /// Commits of the server when it came.
     commits: u64,
+    /// The jobs that had begun when it came.
+    jobs: u64,
+    /// Until this commit it may be waiting for one of those, as in the round of a group of clients.
+    excused_until: u64,
 }
 
 impl<'a> Updates<'a> {
@@ -53,6 +60,8 @@ impl<'a> Updates<'a> {
             waiting: BTreeMap::new(),
             dropped: BTreeMap::new(),
             commits: BTreeMap::new(),
+            running: BTreeMap::new(),
+            jobs: 0,
             started: BTreeSet::new(),
             again: BTreeSet::new(),
         }
@@ -62,7 +71,8 @@ impl<'a> Updates<'a> {
         let commits = self.commits.get(&server).copied().unwrap_or(0);
         let void = head.steps == 0 && head.samples == 0;
         let Head { base, samples, loss, .. } = *head;
-        let waiting = Waiting { base, samples, loss: loss.to_bits(), void, commits };
+        let waiting =
+            Waiting { base, samples, loss: loss.to_bits(), void, commits, jobs: self.jobs, excused_until: 0 };
         self.waiting.entry((server, child)).or_default().push(waiting);
     }
 
@@ -81,10 +91,19 @@ impl<'a> Updates<'a> {
     fn forgotten(&mut self, server: NodeId, commits: u64) -> Result<(), String> {
         let children = &self.world.plan.nodes[server.index()].children;
         let patience = 2 * children.len() as u64 + 2;
+        let oldest_job = children.iter().filter_map(|child| self.running.get(&(server, *child))).min();
         for child in children {
             let Some(waiting) = self.waiting.get_mut(&(server, *child)) else { continue };
             let dropped = self.dropped.entry((server, *child)).or_insert(0);
-            while let Some(first) = waiting.first().filter(|first| commits > first.commits + patience) {
+            for update in
+                waiting.iter_mut().filter(|update| oldest_job.is_some_and(|job| *job <= update.jobs))
+            {
+                // The straggler's update may queue behind one of every other child.
+                update.excused_until = commits + children.len() as u64;
+            }
+            while let Some(first) =
+                waiting.first().filter(|first| commits > first.excused_until.max(first.commits + patience))
+            {
                 if *dropped == 0 {
                     return Err(format!(
                         "{} got an update of {} on {} before its commit {}; {} commits later it is in none and not \
@@ -110,12 +129,19 @@ impl Law for Updates<'_> {
             // What it had got is gone with its memory.
             self.waiting.retain(|(server, _), _| *server != at.node);
             self.dropped.retain(|(server, _), _| *server != at.node);
+            self.running.retain(|(server, _), _| *server != at.node);
             self.again.insert(at.node);
+        }
+        if let Event::Down(child) = event {
+            self.running.remove(&(at.node, *child));
         }
         Ok(())
     }
 
     fn delivered(&mut self, at: At, from: NodeId, message: &Message) -> Result<(), String> {
+        if message.kind == UPDATE || message.kind == FAILED {
+            self.running.remove(&(at.node, from));
+        }
         if message.kind == UPDATE && self.world.is_parent(at.node, from) {
             self.note(at.node, from, &message.head);
         }
@@ -125,6 +151,16 @@ impl Law for Updates<'_> {
     fn effect(&mut self, at: At, effect: &Effect) -> Result<(), String> {
         if let Effect::Dropped { from, .. } = effect {
             self.drop_one(at.node, *from);
+        }
+        Ok(())
+    }
+
+    fn sent(&mut self, at: At, to: NodeId, message: &Message) -> Result<(), String> {
+        if message.kind == ASSIGN {
+            self.jobs += 1;
+            self.running.insert((at.node, to), self.jobs);
+        } else if message.kind == CANCEL {
+            self.running.remove(&(at.node, to));
         }
         Ok(())
     }
