@@ -1,6 +1,7 @@
 """What a detector finds and says that it finds, and the kinds of column that only logs have."""
 
 import json
+import re
 from pathlib import Path
 
 import numpy as np
@@ -19,7 +20,8 @@ def trial():
 def test_the_trial_admits_what_the_detector_misses():
     x = noise()
     write(x=x)
-    train("--anomalies", "")
+    cli("init --data logs --anomalies")
+    assert re.search("unusual hour .* none planted", cli("sim scenario.yml --out run").stdout)
     printed, starts = trial(), STEPS[KNOWN + 20 : -20 : 50]
     assert printed["spike", 3] < 0.7 < printed["spike", 6] and ("unusual hour", None) not in printed
     clean = later().prediction

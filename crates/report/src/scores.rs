@@ -2,6 +2,7 @@
 
 use crate::export::predictions::ALARM_EXCESS;
 use hcddl_learn::data::readers::{listed, quoted};
+use hcddl_learn::data::samples::windows::planted::Fault;
 use hcddl_plan::measure::evaluation::{EvaluationSummary, SiteSummary, THRESHOLD};
 use hcddl_plan::measure::metrics::Values;
 use hcddl_plan::measure::record::RunRecord;
@@ -242,14 +243,18 @@ pub(crate) fn sites(record: &RunRecord) -> Option<Grid> {
 pub(crate) fn planted(record: &RunRecord) -> Option<Grid> {
     let trial = record.trial.as_ref()?;
     let time = |seconds: f64| hcddl_learn::data::table::log::duration((seconds * 1e6).round() as i64);
-    let rows = Vec::from_iter(trial.faults.iter().map(|own| {
+    let rows = Fault::ALL.map(Fault::describe).map(|(kind, size)| {
+        let tried = trial.faults.iter().find(|own| own.kind == kind && own.size == size);
+        let size = size.map(|size| format!("{size} std"));
+        let Some(own) = tried else {
+            return (kind.to_owned(), vec![size, None, Some("none planted".to_owned()), None]);
+        };
         let delay = own.delay_s.map(|delay| if delay > 0.0 { time(delay) } else { "at once".to_owned() });
-        let size = own.size.map(|size| format!("{size} std"));
         (
-            own.kind.clone(),
+            kind.to_owned(),
             vec![size, Some(time(own.length_s)), Some(format!("{} of {}", own.found, own.planted)), delay],
         )
-    }));
+    });
     // Faults that share their rows are found or missed together, so their count overstates the evidence.
     let overlap = trial.faults.iter().any(|own| own.planted as f64 * own.length_s > 2.0 * trial.watched_s);
     let doubt = if overlap {
