@@ -99,6 +99,7 @@ fn a_profile_scales_with_the_workload_and_warns_far_beyond_it() {
     }
     assert!(!farms.run(&["check", "s.yml"], true, &[]).contains("warning"));
     farms.run(&["check", "s.yml", "--set=model.hidden=[2048, 2048]"], true, &["its profile measured only"]);
+    farms.run(&["check", "s.yml", "--set=training.privacy={}"], true, &["DP-SGD steps can take twice"]);
 }
 
 #[test]

@@ -14,10 +14,11 @@ const SYSTEM_BYTES: u64 = 120_000_000;
 /// The factor beyond a profile's range from which its predictions are in doubt.
 const FAR: f64 = 30.0;
 
-/// Both kinds of warning.
+/// Every kind of warning.
 #[must_use]
 pub fn warnings(plan: &Plan, learner: &dyn Learner, registry: &Registry) -> Vec<String> {
-    memory(plan, learner, registry).into_iter().chain(extrapolation(plan, learner)).collect()
+    let timing = extrapolation(plan, learner).or_else(|| private_steps(plan));
+    memory(plan, learner, registry).into_iter().chain(timing).collect()
 }
 
 fn nodes(plan: &Plan) -> impl Iterator<Item = NodeId> {
@@ -115,6 +116,17 @@ pub fn memory(plan: &Plan, learner: &dyn Learner, registry: &Registry) -> Option
         bytes(need),
         host.device.name,
         bytes(ram)
+    ))
+}
+
+/// DP-SGD computes one sample at a time, whose speed a profile of whole batches does not measure.
+fn private_steps(plan: &Plan) -> Option<String> {
+    plan.learning.rule.privacy?;
+    let mut workers = plan.nodes.iter().filter(|node| node.role.trains());
+    let node = workers.find(|node| plan.limits(node.host).measured_flops.is_some())?;
+    Some(format!(
+        "if {} was profiled without `training.privacy`, its DP-SGD steps can take twice the predicted time; in that case, run `hcddl profile` on this scenario",
+        node.name
     ))
 }
 
