@@ -106,7 +106,7 @@ fn a_dead_root_gives_the_model_of_its_checkpoint() {
     site.expect(0, "deploy s.yml --local --out run --detach");
     assert!(eventually(|| site.run_dir(BASE).unwrap().join("nodes/global/checkpoint.bin").exists()));
     signal(&site.json(BASE, "agent.json")["nodes"][0]["pid"], Signal::KILL);
-    site.expect(1, "deploy watch run");
+    assert!(site.expect(1, "deploy watch run").contains("the run was stopped or has failed"));
     site.expect(0, "deploy fetch run");
     assert_eq!(fetched_version(&site, "run"), 10);
 }

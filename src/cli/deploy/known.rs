@@ -61,10 +61,14 @@ pub fn watch(args: &WatchArgs, registry: &Registry) -> anyhow::Result<Ending> {
     if let Some(Status { record, hosts }) = &watched.status {
         output::screen(&progress::table(record, hosts))?;
     }
-    Ok(confirm(
-        watched.ending,
-        &format!("the run has finished; next: hcddl deploy fetch {}", watched.dir.display()),
-    ))
+    let dir = watched.dir.display();
+    if watched.ending == Ending::Failed {
+        let next = format!(
+            "`hcddl deploy logs {dir}` shows why, and `hcddl deploy run --resume {dir}` continues it"
+        );
+        output::note("not finished", &format!("the run was stopped or has failed; {next}"));
+    }
+    Ok(confirm(watched.ending, &format!("the run has finished; next: hcddl deploy fetch {dir}")))
 }
 
 pub fn status(args: &StatusArgs, registry: &Registry) -> anyhow::Result<Ending> {
