@@ -226,8 +226,15 @@ impl World<'_> {
     fn look(&mut self, id: u32) -> Result<(), String> {
         let now = self.now;
         let end = self.of(id).course.end(now, false);
-        let is_trained = self.is_over && self.unrest.has_root
-            || self.hosts.iter().flat_map(|host| &host.nodes).all(|node| node.left == Span::ZERO);
+        let is_done = |host: &Machine| host.nodes.iter().all(|node| node.left == Span::ZERO);
+        // Peers end without those whose host is still away when the others have finished.
+        let mut hosts = self.hosts.iter().zip(&self.controllers[&id].course.states);
+        let is_trained = if self.unrest.has_root {
+            self.is_over
+        } else {
+            self.hosts.iter().any(is_done)
+                && hosts.all(|(host, state)| is_done(host) || state.problem.is_some() && !state.over)
+        };
         match end {
             Some(end) if self.unrest.must_recover() && !is_trained => {
                 Err(format!("the controller gives up: {end:?}"))
