@@ -177,3 +177,13 @@ fn no_built_in_policy_is_accused() {
         .collect();
     assert!(accusations.is_empty(), "{}", accusations.join("\n"));
 }
+
+#[test]
+fn a_failure_in_the_queue_of_a_busy_server_breaks_no_slack() {
+    // All messages of a round arrive at one instant, and wait while the server aggregates the first.
+    let sim = Sim::yaml(
+        "{topology: flat(4), tiers: {global: {policy: ssp(0)}}, learner: quadratic, training: {rounds: 60}, faults: {dropout: 0.2},
+          devices: {default: fixed(20ms)}, network: {contention: none, lan: {profile: ideal}}}",
+    );
+    assert_eq!(sim.replay("decisions: []").unwrap().commits, 60);
+}

@@ -25,6 +25,8 @@ struct Clocks<'a> {
     said: BTreeMap<(NodeId, NodeId), (Era, u64)>,
     /// Children that have come to a server, and got no model since.
     came: BTreeSet<(NodeId, NodeId)>,
+    /// Children whose job has failed, and that got no model since.
+    failed: BTreeSet<(NodeId, NodeId)>,
     /// Servers that have begun; from a second time on they do not know what was said before.
     begun: BTreeSet<NodeId>,
     again: BTreeSet<NodeId>,
@@ -47,6 +49,7 @@ impl<'a> Clocks<'a> {
             clocks: BTreeMap::new(),
             said: BTreeMap::new(),
             came: BTreeSet::new(),
+            failed: BTreeSet::new(),
             begun: BTreeSet::new(),
             again: BTreeSet::new(),
             counted: BTreeMap::new(),
@@ -62,6 +65,11 @@ impl<'a> Clocks<'a> {
     fn fastest(&self, server: NodeId) -> u64 {
         let of = |((s, _), clock): (&(NodeId, NodeId), &u64)| (*s == server).then_some(*clock);
         self.clocks.iter().filter_map(of).max().unwrap_or(0)
+    }
+
+    fn catch_up(&mut self, server: NodeId, child: NodeId) {
+        let start = self.slowest(server).map_or_else(|| self.fastest(server), |slowest| slowest.0);
+        self.clocks.insert((server, child), self.clock(server, child).max(start));
     }
 
     fn clock(&self, server: NodeId, child: NodeId) -> u64 {
@@ -96,7 +104,10 @@ impl Law for Clocks<'_> {
         // To a policy, a client whose job failed leaves and joins again.
         if message.kind == FAILED && self.counted.get(&(at.node, from)) == Some(&era) {
             self.counted.remove(&(at.node, from));
-            self.came.insert((at.node, from));
+            // At once, because later updates can reach a busy server's queue before it answers.
+            self.catch_up(at.node, from);
+            self.counted.insert((at.node, from), era);
+            self.failed.insert((at.node, from));
         }
         if message.kind == UPDATE && self.counted.get(&(at.node, from)) == Some(&era) {
             let new = match self.said.get(&(at.node, from)) {
@@ -116,15 +127,14 @@ impl Law for Clocks<'_> {
         // Who comes starts with the slowest, or with the fastest of those who are away, from when it is offered a model. Not one
         // that was there from the start, and has waited for its first one.
         if [ASSIGN, READY].contains(&message.kind) && self.came.remove(&(at.node, to)) {
-            let start = self.slowest(at.node).map_or_else(|| self.fastest(at.node), |slowest| slowest.0);
-            let clock = self.clock(at.node, to).max(start);
-            self.clocks.insert((at.node, to), clock);
+            self.catch_up(at.node, to);
         }
         let Some(slack) = self.slack.get(&at.node).copied().filter(|_| message.kind == ASSIGN) else {
             return Ok(());
         };
         let era = Progress::from(message.head.detail).era;
-        if self.counted.insert((at.node, to), era).is_none() {
+        let has_failed = self.failed.remove(&(at.node, to));
+        if self.counted.insert((at.node, to), era).is_none() || has_failed {
             return Ok(());
         }
         let clock = self.clock(at.node, to);
