@@ -13,7 +13,7 @@ scenario:
 
 axes:
   algorithm:
-    sync: {tiers.global: {policy: sync, optimizer: sgd(0.05)}}
+    sync: {tiers.global: {policy: sync, optimizer: sgd(0.05)}, training.update: gradient}
     fedavg, 4 steps: {tiers.global: {policy: fedavg}, training.local: {steps: 4}, training.optimizer: {learning_rate: 0.05}}
     esync: {tiers.global: {policy: esync(50ms)}, training.local: {steps: 1}, training.optimizer: {learning_rate: 0.05}}
 

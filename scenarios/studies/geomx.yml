@@ -18,7 +18,7 @@ scenario:
 
 axes:
   way:
-    FSA: {}
+    FSA: {training.update: gradient}
     MixedSync: {tiers.global.policy: async}
     MixedSync, DC-ASGD: {tiers.global: {policy: dc_asgd, optimizer: sgd(0.05)}, tiers.local: {policy: sync}}
     HFA:
