@@ -11,6 +11,15 @@
 - key: training.optimizer* | training.schedule* | training.shuffle | dataset.* | partition* | seeds.data
   when: ['training.max_time=5ms', 'training.split=*']
   reason: The time limit ends the run before its first commit.
+- key: peers.algorithm.*
+  when: ['training.max_time=5ms', 'network.lan.shared=*']
+  reason: The time limit ends the run before the first exchange.
+- key: evaluation.patience
+  when: ['evaluation.every=1h']
+  reason: The run ends before it has evaluated so often.
+- key: injections*
+  when: ['traces=*bandwidth*', '*.policy=*asgd* | *.policy=*async*']
+  reason: The other workers make every commit before the first model has crossed the slow link.
 - key: tiers.*.policy
   when: ['*.policy=*fedavg*', '*.policy=*timeout: 1h* | *.policy=*deadline, after: 50ms*']
   reason: No client is late, so the round ends as that of FedAvg.
@@ -49,6 +58,15 @@
   reason: The parent asks again only when it has answered, so one push is under way at most.
 
 # The same computation under two names
+- key: evaluation.before_round
+  when: ['evaluation.every=1']
+  reason: Every version is evaluated, and so is the one before the last.
+- key: tiers.*.uplink.staleness
+  when: ['tiers.local.policy=*k_sync*']
+  reason: The policy drops late updates, so the oldest work in a push begins with the last download.
+- key: tiers.*.aggregator.num_selected
+  when: ['*.policy=*timeout: 1us*']
+  reason: Each round closes with its first update, so there is only one to select.
 - key: training.update | tiers.*.update | tiers.*.uplink.send
   when: ['*=delta', '*=model']
   reason: A model and its delta have the same size, and in a round the server derives one from the other.

@@ -2,10 +2,10 @@
 # The first entry that matches counts. The scenario is the base of settings.yml with seven workers.
 
 places:
-  - {of: topologies.tree, key: topology, with: {fanout: [2, 2]}, instead: {workers: fanout}}
+  - {of: topologies.tree, key: topology, with: {workers: 6}, instead: {fanout: workers}}
   - {of: topologies.flat, key: topology, with: {workers: 3}}
   - {of: topologies.grid | topologies.hypercube, key: topology, sets: &gossip [peers.algorithm=d_psgd, partition=iid, training.rounds=2]}
-  - {of: topologies.disk, key: topology, sets: *gossip, with: {peers: 8, radius: 0.7}, instead: {fiedler: radius}}
+  - {of: topologies.disk, key: topology, sets: *gossip, with: {peers: 8, radius: 0.7, seed: 1}, instead: {fiedler: radius}}
   - {of: topologies.watts_strogatz, key: topology, sets: *gossip, with: {peers: 8, probability: 0.5}}
   - {of: topologies.*, key: topology, sets: *gossip, with: {peers: 8}}
   - {of: models.*, key: model, sets: [training.rounds=2]}
@@ -25,6 +25,7 @@ places:
   - {of: folds.*, key: tiers.global.aggregator, sets: [tiers.global.policy=fedavg, training.rounds=4]}
   - {of: optimizers.*, key: tiers.global.optimizer}
   - {of: selectors.tifl, key: tiers.global.selector, sets: ['tiers.global.policy=fedavg(2)'], with: {tiers: 2}}
+  - {of: selectors.oort, key: tiers.global.selector, sets: ['tiers.global.policy=fedavg(2)', 'topology=flat(12)', partition=iid, 'devices.workers=fixed(1ms)'], with: {explore_decay: 0.6}}
   - {of: selectors.*, key: tiers.global.selector, sets: ['tiers.global.policy=fedavg(2)']}
   - {of: local-optimizers.*, key: training.optimizer, sets: [tiers.global.policy=fedavg, training.rounds=3]}
   - {of: schedules.step, key: training.schedule, sets: &rounds [tiers.global.policy=fedavg, training.rounds=5], with: {every: 2}, instead: {epochs: every}}
@@ -56,12 +57,14 @@ values:
   topologies.tree.fanout: [[2, 3], [3, 2]]
   topologies.*.neighbours: [2, 4]
   topologies.*.probability | *.spike_probability: [0.5, 0.8]
-  topologies.disk.radius | heterogeneity.some.share | availabilities.*.shape | selectors.oort.explore_least: [0.85, 0.6]
+  topologies.disk.radius | heterogeneity.some.share | availabilities.*.shape: [0.85, 0.6]
+  selectors.oort.explore_least: [0.85, 0.1]
+  heterogeneity.pareto.max: [1.5, 3]
   topologies.disk.fiedler | partitions.quantity.beta: [5, 2]
   environments.*.clip | folds.*.radius: [0.0001, 0.0002]
   folds.*.smoothing: [0.05, 0.001]
   folds.*.power: [2, 1]
-  selectors.oort.pace: [100us, 50us]
+  selectors.oort.pace: [1s, 1ms]
   codecs.dgt.block: [30, 50]
   codecs.chain.first: ['top_k(0.1)', 'top_k(0.3)']
   contentions.tcp.queue: [1s, 20ms]
@@ -82,6 +85,7 @@ values:
   latencies.*.max: [5ms, 9ms]
   bandwidths.*.min: [100kbps, 500kbps]
   bandwidths.*.max: [4Mbps, 9Mbps]
+  devices.*.cache: [100000000, 100]
   devices.*.gflops: [0.01, 0.02]
   devices.*.memory: [100MB/s, 200MB/s]
   devices.*.load_watts: [500, 600]

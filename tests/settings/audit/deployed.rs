@@ -47,7 +47,7 @@ pub fn check(case: &Case<'_>, simulated: &SimulatedRun) -> Result<bool> {
 /// No simulation has the order of arrival of an asynchronous tree, but a replay computes every job again in that order.
 pub fn tree_replays(case: &Case<'_>, simulated: &SimulatedRun) -> Result<bool> {
     let summary = case.path("deployed/summary.json");
-    let is_tree = case.sets.concat().contains("name: tree");
+    let is_tree = case.sets.concat().contains("topology={name: tree");
     if !is_tree || !summary.exists() || !simulated.summary.reason.is_complete() {
         return Ok(false);
     }

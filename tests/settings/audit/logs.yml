@@ -15,13 +15,13 @@ base: |
 
 shapes:
   - {sets: ['topology=flat(6)', 'tiers.global.policy=fedavg'], tiers: [global], groups: [training, system, tier], drawn: 1}
-  - {sets: ['topology=flat(6)'], always: [tiers.global.policy], tiers: [global], groups: [tier], drawn: 1}
+  - {sets: ['topology=flat(6)'], tags: [any policy], always: [tiers.global.policy], tiers: [global], groups: [tier], drawn: 1}
   - sets: ['topology={name: tree, fanout: [2, 3]}', 'tiers={global: {policy: fedavg}, local: {policy: fedavg}}']
     tiers: [global, local]
     other: local1
     groups: [tier, uplink]
     drawn: 1
-  - {sets: ['topology=ring(6)'], always: [peers.algorithm], node: peer2, other: peer1, groups: [peers], drawn: 1}
+  - {sets: ['topology=complete(6)'], always: [peers.algorithm], node: peer2, other: peer1, groups: [peers], drawn: 1}
 
 features:
   - chance: 1
@@ -46,7 +46,7 @@ features:
       held state: {sets: ['dataset.held=[temp]']}
   - chance: 0.25
     of:
-      secure aggregation: {sets: ['tiers.TIER.secure={scheme: <pairwise|coded>, threshold: 0.6}']}
+      secure aggregation: {excludes: [any policy], sets: ['tiers.TIER.secure={scheme: <pairwise|coded>, threshold: 0.6}']}
   - chance: 0.25
     of:
       restart: {sets: ['faults={detection: <5ms|1s>, events: [{at: 12ms, crash: NODE}, {at: 40ms, restart: NODE}]}']}

@@ -130,7 +130,7 @@ impl<'a> Case<'a> {
                 "names no key: {refusal}"
             );
             ensure!(!refusal.to_string().contains("not YAML"), "the audit's own input is wrong: {refusal}");
-            println!("{}: {refusal}", self.seed);
+            println!("{}: {refusal}\n  with {}", self.seed, self.sets.join("; "));
             return Ok(vec!["refused"]);
         }
         let run = self.simulate(cx, "run").context("`check` accepts what `sim` refuses")?;

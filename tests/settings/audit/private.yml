@@ -14,12 +14,12 @@ base: |
 shapes:
   - {sets: ['topology=flat(6)', 'tiers.global.policy=<fedavg|sync|fedavg(3)>'], tiers: [global], groups: [training], drawn: 1}
   - {sets: ['topology=flat(6)', 'tiers.global={policy: fedavg(3), select: <poisson|uniform>}'], tiers: [global], groups: [system], drawn: 1}
-  - sets: ['topology={name: tree, fanout: [2, 3]}', 'tiers={global: {policy: fedavg}, local: {policy: fedavg}}']
+  - sets: ['topology={name: tree, fanout: [2, 3]}', 'tiers={global: {policy: fedavg}, local: {policy: fedavg}}', 'deploy.noise=<secret|seeded>']
     tiers: [global, local]
     other: local1
     groups: [uplink]
     drawn: 1
-  - {sets: ['topology=ring(6)'], tags: [peers], always: [peers.algorithm], node: peer2, other: peer1, groups: [peers], drawn: 1}
+  - {sets: ['topology=complete(6)'], tags: [peers], always: [peers.algorithm], node: peer2, other: peer1, groups: [peers], drawn: 1}
 
 features:
   - chance: 1

@@ -9,7 +9,7 @@ use std::fs;
 
 /// Alpaca's records, whose answers also serve as classes. Every site has the same, so all score the same rows.
 pub fn records() -> String {
-    let record = |i: usize| json!({"day": i, "home": i % 6, "instruction": "sees a ".repeat(i % 3) + ["the", "bird"][i % 2], "output": (["cat", "dog", "fox"][i % 3])});
+    let record = |i: usize| json!({"day": i, "home": i % 9, "instruction": "sees a ".repeat(i % 3) + ["the", "bird"][i % 2], "output": (["cat", "dog", "fox"][i % 3])});
     (0..18).map(record).collect::<Value>().to_string()
 }
 

@@ -19,7 +19,7 @@ shapes:
     other: local1
     groups: [uplink]
     drawn: 1
-  - {sets: ['topology=ring(6)'], always: [peers.algorithm], node: peer2, other: peer1, groups: [peers], drawn: 0}
+  - {sets: ['topology=complete(6)'], always: [peers.algorithm], node: peer2, other: peer1, groups: [peers], drawn: 0}
 
 features:
   - chance: 1
