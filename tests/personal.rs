@@ -60,6 +60,20 @@ fn clients_that_fare_badly_count_more() {
 }
 
 #[test]
+fn agnostic_weights_do_not_depend_on_the_order_of_arrival() {
+    // With these data, some mixture weights lie halfway between two floats.
+    let [first, second] = [0, 1].map(|seed| {
+        let case = inline(&format!(
+            "topology: flat(6)\nmodel: softmax\ndataset: {{name: digits, limit_train: 60, limit_test: 10}}\n\
+             training: {{rounds: 20}}\ntiers: {{global: {{policy: afl}}}}\nseeds: {{data: 7, interleaving: {seed}}}\n\
+             devices: {{workers: {{name: fixed, step_time: 'lognormal(5ms, 1)'}}}}\n"
+        ));
+        case.run().summary.weight_digest
+    });
+    assert_eq!(first, second);
+}
+
+#[test]
 fn a_layer_that_is_not_there_is_named() {
     let mut case = clients("fedper", 1);
     // `check` would refuse it in a scenario.

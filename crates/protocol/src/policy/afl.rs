@@ -65,7 +65,10 @@ impl Agnostic {
             self.shares.entry(*child).or_insert(usual);
         }
         let from = |update: &UpdateId| view.pending[update].from;
-        let total: f64 = verdict.fold.iter().map(|(update, _)| self.shares[&from(update)]).sum();
+        // A sum in the order of arrival would let timing decide how the weights are rounded.
+        let mut senders = Vec::from_iter(verdict.fold.iter().map(|(update, _)| from(update)));
+        senders.sort_unstable();
+        let total: f64 = senders.iter().map(|sender| self.shares[sender]).sum();
         let count = verdict.fold.len() as f64;
         for (update, weight) in &mut verdict.fold {
             // Relative to the mean, which the fold then takes.

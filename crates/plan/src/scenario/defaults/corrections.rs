@@ -15,6 +15,11 @@ struct Correction {
 
 const CORRECTIONS: &[Correction] = &[
     Correction {
+        until: Revision::FIFTH,
+        affects: |plan| plan.tiers.iter().any(|tier| tier.policy.name == "afl"),
+        text: "the order of arrival no longer changes the last bits of the weights of `afl`",
+    },
+    Correction {
         until: Revision::FOURTH,
         affects: |plan| plan.privacy().site_scores.multiplier().is_some() && plan.target().is_some(),
         text: "the privacy noise on a score reaches no target",
