@@ -63,10 +63,20 @@ pub fn gather_so_far(dir: &Path, is_running: bool, cx: &Context<'_>) -> anyhow::
     Ok(gathered)
 }
 
+/// The names of the root's models in a run directory.
+fn model_files(dir: &Path) -> anyhow::Result<Vec<String>> {
+    let entries = std::fs::read_dir(dir).with_context(|| format!("cannot read `{}`", dir.display()))?;
+    let names = entries.flatten().filter_map(|entry| entry.file_name().into_string().ok());
+    Ok(names
+        .filter(|name| [file::MODEL, file::BEST].contains(&name.as_str()) || file::is_further_model(name))
+        .collect())
+}
+
 /// The root began without the scales of late sites.
 fn describe_models(dir: &Path, learner: &dyn hcddl_learn::Learner) -> anyhow::Result<()> {
     use hcddl_learn::safetensors::{load_trainable, model_to_bytes};
-    for path in [file::MODEL, file::BEST].map(|name| dir.join(name)).iter().filter(|path| path.exists()) {
+    for name in model_files(dir)? {
+        let path = &dir.join(name);
         let bytes = load_trainable(path, learner)
             .and_then(|values| model_to_bytes(learner, &values))
             .map_err(anyhow::Error::msg)?;
@@ -78,7 +88,8 @@ fn describe_models(dir: &Path, learner: &dyn hcddl_learn::Learner) -> anyhow::Re
 
 /// No node knows the epsilon of the whole run.
 fn label_models(dir: &Path, record: &RunRecord) -> anyhow::Result<()> {
-    for (name, path) in [file::MODEL, file::BEST].map(|name| (name, dir.join(name))) {
+    for name in &model_files(dir)? {
+        let path = dir.join(name);
         if let Some(bytes) = std::fs::read(&path).ok().and_then(|bytes| record.label_model(name, &bytes)) {
             hcddl_files::atomic::replace(&path, &bytes)
                 .with_context(|| format!("cannot write `{}`", path.display()))?;

@@ -176,6 +176,12 @@ impl<'a> Scorer<'a> {
         Self { threshold: threshold_in(values).or(self.threshold), ..self }
     }
 
+    /// Whether the validation samples decide a threshold, on which the scores depend.
+    #[must_use]
+    pub fn has_threshold(&self) -> bool {
+        self.threshold_metric().is_some() || self.quantile().is_some()
+    }
+
     fn threshold_metric(&self) -> Option<ThresholdMetric> {
         self.plan
             .extension()
@@ -217,7 +223,7 @@ impl<'a> Scorer<'a> {
     /// What must be collected on the validation samples.
     pub fn validation_statistics(&self) -> Statistics {
         let mut wanted = Statistics::default();
-        wanted.histograms = self.threshold_metric().is_some() || self.quantile().is_some();
+        wanted.histograms = self.has_threshold();
         let named = self.plan.named_metrics();
         let validated = named.iter().filter_map(|(_, named)| named.metric.strip_prefix(VALIDATION));
         validated.filter(|metric| self.metrics.contains(metric)).fold(wanted, Statistics::with)

@@ -141,6 +141,9 @@ struct Row {
     /// Only if the run may save the personal models of this version.
     #[serde(default, skip_serializing_if = "Kept::is_empty")]
     kept: Kept,
+    /// Tallies that wait for a threshold from the sites' reports, each with the prefix and the suffix of its metrics.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    undecided: Vec<(String, String, Tally)>,
 }
 
 /// An evaluation that this process is computing.
@@ -300,7 +303,7 @@ impl<'a> Probe<'a> {
         } else {
             Kept::new()
         };
-        let row = Row { version, at: view.now, spent, values, kept };
+        let row = Row { version, at: view.now, spent, values, kept, undecided: Vec::new() };
         self.compute(pool, Unfinished { row, models: models.clone(), charged: charged.to_vec() });
     }
 

@@ -5,7 +5,7 @@ use crate::run::pool::Pool;
 use hcddl_domain::behaviour::Legacy;
 use hcddl_domain::{Params, Time, Version};
 use hcddl_learn::tally::Tally;
-use hcddl_plan::measure::evaluation::{OWN, Scorer, SiteReports, Tested};
+use hcddl_plan::measure::evaluation::{OWN, Scorer, SiteReports, Tested, threshold_in};
 use hcddl_plan::measure::fairness;
 use hcddl_plan::measure::metrics::Values;
 use hcddl_plan::measure::outcome::{EvaluationRow, Observer};
@@ -23,6 +23,12 @@ pub struct Reached {
     /// When it was committed.
     pub at: Time,
     pub model: Params,
+}
+
+fn add_scores(values: &mut Values, scorer: &Scorer<'_>, prefix: &str, suffix: &str, tally: &Tally) {
+    values.extend(
+        scorer.values(tally).into_iter().map(|(name, value)| (format!("{prefix}{name}{suffix}"), value)),
+    );
 }
 
 impl Probe<'_> {
@@ -54,11 +60,13 @@ impl Probe<'_> {
             self.state.summary = details;
         }
         let scorer = scorer.deciding(&row.values);
+        let is_undecided =
+            self.is_at_sites() && scorer.has_threshold() && threshold_in(&row.values).is_none();
         for (prefix, suffix, tally) in tallies {
             let is_headline = prefix.is_empty() && suffix.is_empty();
             if !is_headline && (tally.sums().count > 0 || !self.is_at_sites()) {
-                let named = |(name, value)| (format!("{prefix}{name}{suffix}"), value);
-                row.values.extend(scorer.values(&tally).into_iter().map(named));
+                add_scores(&mut row.values, &scorer, prefix, &suffix, &tally);
+                row.undecided.extend(is_undecided.then(|| (prefix.to_owned(), suffix, tally)));
             }
         }
     }
@@ -90,13 +98,17 @@ impl Probe<'_> {
             .map(|report| if self.plan.evaluation.on_validation { &report.test } else { &report.validation });
         self.state.summary =
             scorer.score(row.version, Some(Tested::AtSites(&reports)), &validation.sum(), &mut row.values);
+        let scorer = scorer.deciding(&row.values);
+        for (prefix, suffix, tally) in row.undecided.drain(..) {
+            add_scores(&mut row.values, &scorer, &prefix, &suffix, &tally);
+        }
         if self.plan.peers.is_some() && !self.sees_all {
             self.own_reports.extend(reports.into_values().map(|report| (row.version, report)));
         }
     }
 
     pub(super) fn conclude(&mut self, row: Row, model: Option<Params>, observer: &mut dyn Observer) {
-        let Row { version, at, spent, mut values, kept } = row;
+        let Row { version, at, spent, mut values, kept, .. } = row;
         fairness::summarise_each(&mut values, |metric| self.plan.better(metric));
         if let Some(target) = &self.target {
             fairness::add_times_to_target(&mut values, &self.state.last, at, target);
@@ -153,15 +165,14 @@ impl Probe<'_> {
 
     /// Adds the test scores of a policy's further models to the last evaluation's.
     pub fn score_further_models(&mut self, pool: &mut Pool, models: &[(String, Params)]) {
-        let scorer = Scorer::new(self.plan, self.tools.learner.as_ref());
+        let scorer = Scorer::new(self.plan, self.tools.learner.as_ref()).deciding(&self.state.last);
         let mut parts = Vec::new();
         for (name, model) in models.iter().filter(|_| self.evaluates) {
             self.measure(pool, model, &format!("[{name}]"), &mut parts);
         }
         for Measured { prefix, suffix, handles } in parts {
             let tally: Tally = handles.into_iter().map(|handle| pool.wait(handle)).sum();
-            let named = |(name, value)| (format!("{prefix}{name}{suffix}"), value);
-            self.state.last.extend(scorer.values(&tally).into_iter().map(named));
+            add_scores(&mut self.state.last, &scorer, prefix, &suffix, &tally);
         }
     }
 
