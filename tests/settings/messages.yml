@@ -26,3 +26,5 @@
 - ['training.split=1; tiers.global.secure={}', 'error: `tiers.global.secure` needs the whole model on each worker']
 - - 'topology={name: tree, fanout: [2, 2, 2]}; tiers={global: {policy: afl}, local: {policy: fedavg}, local-2: {aggregator: dp_fedavg}}'
   - 'error: `tiers.local-2.aggregator` needs training that ignores'
+- ['network.lan={profile: wifi4, up: 1Mbps, bandwidth: 2Mbps}', '`network.lan.bandwidth` has no effect']
+- ['topology={name: tree, fanout: [2, 2]}; network.wan={profile: wifi4, up: 1Mbps, bandwidth: 2Mbps}', '`network.wan.bandwidth` has no effect']

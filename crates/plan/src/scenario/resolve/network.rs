@@ -38,10 +38,7 @@ pub(super) fn resolve(
     // Both directions of WiFi are the same air.
     let is_air = |hosts: &[HostPlan]| hosts.iter().all(|host| host.airtime > 0.0);
     if is_air(&hosts) {
-        cx.without_effect(
-            "network.lan.down",
-            "WiFi shares one medium between both directions; set `bandwidth` or `up`",
-        );
+        warn_of_one_medium(cx, "network.lan");
     }
     if !net.wan_used {
         cx.without_effect("network.wan", "no link of this topology joins two servers");
@@ -71,6 +68,15 @@ pub(super) fn resolve(
     };
     warn_of_host_delay(cx, &plan);
     Ok((plan, hosts))
+}
+
+/// Warns of the rates of a WiFi link that would set only its downlink.
+pub(super) fn warn_of_one_medium(cx: &mut Resolver<'_>, link: &str) {
+    let why = "WiFi shares one medium between both directions; set `bandwidth` or `up`";
+    cx.without_effect(&format!("{link}.down"), why);
+    if cx.source.has(&format!("{link}.up")) {
+        cx.without_effect(&format!("{link}.bandwidth"), why);
+    }
 }
 
 /// A host delay is a part of each latency, so what goes beyond one is lost.

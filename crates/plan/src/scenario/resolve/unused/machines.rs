@@ -2,6 +2,7 @@
 
 use super::Resolver;
 use crate::plan::{Changing, NodePlan, Plan};
+use crate::scenario::resolve::network::warn_of_one_medium;
 use hcddl_cluster::net::PortId;
 use std::collections::BTreeSet;
 
@@ -11,13 +12,10 @@ pub(super) fn warn(cx: &mut Resolver<'_>, plan: &Plan) {
     traced_access_links(cx, plan);
     links_within_hosts(cx);
     devices(cx, plan);
-    if cx.file.network.wan.down.is_some()
+    if (cx.file.network.wan.down.is_some() || cx.file.network.wan.up.is_some())
         && plan.nodes.iter().filter_map(|node| node.access).any(|(up, down)| up == down)
     {
-        cx.without_effect(
-            "network.wan.down",
-            "WiFi shares one medium between both directions; set `bandwidth` or `up`",
-        );
+        warn_of_one_medium(cx, "network.wan");
     }
 }
 
