@@ -8,7 +8,7 @@
 - key: training.rounds
   when: ['training.max_time=5ms']
   reason: The time limit ends the run first.
-- key: training.optimizer* | training.schedule* | training.shuffle | dataset.* | partition* | seeds.data
+- key: training.optimizer* | training.schedule* | training.shuffle | training.drop_last | dataset.* | partition* | seeds.data
   when: ['training.max_time=5ms', 'training.split=*']
   reason: The time limit ends the run before its first commit.
 - key: peers.algorithm.*
@@ -29,6 +29,9 @@
 - key: attacks.from
   when: ['*.policy=*clients: 1*']
   reason: The attacker is not sampled in the first rounds.
+- key: attacks.*
+  when: ['*.policy=*k_sync* | *.policy=*k_batch_sync*', 'training.nodes.worker1={epochs*']
+  reason: The attacker has more work than the others, so each of its updates is late and dropped.
 - key: training.drop_last
   when: ['training.split=vertical']
   reason: A round is one batch, so the run ends before its first epoch does.
@@ -42,8 +45,11 @@
   when: ['network.lan.up=1Mbps', 'peers.algorithm=*gossip*']
   reason: A gossiping peer seldom receives from two at once, so the sender's uplink limits the throughput.
 - key: network.resend_after
-  when: [network.reliable=true]
+  when: ['network.reliable=true | faults.messages=*duplicate*']
   reason: It acts only when an acknowledgement is late.
+- key: network.reliable
+  when: ['faults.events=*crash*']
+  reason: No message between living nodes is lost, so none has to be sent again.
 - key: faults.detection
   when: ['faults.messages=*loss*']
   reason: Random loss rarely silences a node for long enough.
@@ -62,8 +68,8 @@
   when: ['evaluation.every=1']
   reason: Every version is evaluated, and so is the one before the last.
 - key: tiers.*.uplink.staleness
-  when: ['tiers.local.policy=*k_sync*']
-  reason: The policy drops late updates, so the oldest work in a push begins with the last download.
+  when: ['tiers.local.policy=*k_sync* | tiers.local.policy=*k_batch_sync* | tiers.local.policy=*fedavg* | tiers.local.policy=*rennala*']
+  reason: These policies take no late updates, so the oldest work in a push begins with the last download.
 - key: tiers.*.aggregator.num_selected
   when: ['*.policy=*timeout: 1us*']
   reason: Each round closes with its first update, so there is only one to select.
@@ -132,6 +138,11 @@
 - key: network.lan.profile
   when: ['refusal=network.*WiFi*']
   reason: The refusal names the cell or access link that no longer fits.
+
+# Faults that end a run with a message
+- key: faults.events*
+  when: ['failure=*an all-reduce cannot continue without it*']
+  reason: An all-reduce needs every peer.
 
 # Effects outside the weights and the trace
 - key: tiers.*.policy.lambda

@@ -55,7 +55,9 @@ pub fn tree_replays(case: &Case<'_>, simulated: &SimulatedRun) -> Result<bool> {
         return Ok(false);
     }
     let (code, said) = hcddl(case, &["replay", "deployed", "--threads", "1"], &[])?;
-    let has_digest = json(summary)["weight_digest"].as_str().is_some_and(|digest| said.contains(digest));
-    ensure!(code == Some(0) && has_digest, "{said}");
-    Ok(true)
+    let summary = json(summary);
+    let has_digest = summary["weight_digest"].as_str().is_some_and(|digest| said.contains(digest));
+    // A time limit can end a deployment before the root's first commit.
+    ensure!(code == Some(0) && (has_digest || summary["commits"] == 0), "{said}");
+    Ok(has_digest)
 }

@@ -69,6 +69,7 @@ pub fn check(case: &Case<'_>, simulated: &SimulatedRun) -> Result<bool> {
         let local = [
             "sites=null".to_owned(),
             "deploy.data=local".to_owned(),
+            "deploy.noise=secret".to_owned(),
             format!("deploy.port={}", hcddl::transport::free_ports(16)?[0]),
         ];
         let output = command

@@ -44,6 +44,6 @@ features:
       owners: {sets: [dataset.owner=home, partition=natural]}
   - chance: 0.5
     of:
-      DP-SGD: {sets: ['training.privacy={max_grad_norm: 1, noise_multiplier: 1}', evaluation.noise_multiplier=0]}
+      DP-SGD: {excludes: [owners], sets: ['training.privacy={max_grad_norm: 1, noise_multiplier: 1}', evaluation.noise_multiplier=0]}
       best round: {sets: [dataset.validation=0.2, 'dataset.time=<null|day>', evaluation.keep=best]}
       restart: {sets: ['faults={detection: 5ms, events: [{at: 12ms, crash: NODE}, {at: 40ms, restart: NODE}]}']}

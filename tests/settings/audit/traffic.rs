@@ -47,7 +47,11 @@ pub fn check(case: &Case<'_>, simulated: &SimulatedRun) -> Result<bool> {
     let samples_secretly = |tier: &hcddl::plan::TierPlan| {
         tier.private.is_some() && tier.select.as_ref().is_some_and(|select| select.name == "poisson")
     };
-    if ends_early || plan.tiers.iter().any(samples_secretly) {
+    // Sites that evaluate by the clock do so more often in a slower run.
+    let evaluates_by_clock = plan.learning.sites.is_some()
+        && plan.peers.is_none()
+        && plan.extension().evaluation_interval.is_some();
+    if ends_early || evaluates_by_clock || plan.tiers.iter().any(samples_secretly) {
         return Ok(false);
     }
     let mut expected = simulated.clone();
