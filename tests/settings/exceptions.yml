@@ -56,9 +56,15 @@
 - key: devices.nodes.* | devices.slowdown.* | injections* | traces* | network.links.* | network.access_links.* | faults.events.factor
   when: ['faults.events=*crash* | network.links=*50kbps*']
   reason: The node crashes, or the run moves on, before its first model arrives.
-- key: network.* | faults.messages* | tiers.*.policy.staleness
-  when: ['hosts.worker1={nodes: [worker1, global]*', '*.policy=*async* | *.policy=*rennala*']
+- key: attacks.*
+  when: ['faults.events=*at: 1ms, crash*']
+  reason: The attacker crashes before its first update.
+- key: network.* | faults.messages* | tiers.*.policy.staleness | devices.default
+  when: ['hosts.worker1={nodes: [worker1, global]*', '*.policy=*async* | *.policy=staleness_aware | *.policy=*rennala*']
   reason: The worker on the server's own machine makes every commit before a message has crossed the network.
+- key: tiers.local.policy.slack
+  when: ['*.uplink.wait=true']
+  reason: All clients have answered before the parent does, so none gets ahead.
 - key: tiers.*.uplink.window
   when: ['*.uplink.push=on_request']
   reason: The parent asks again only when it has answered, so one push is under way at most.
@@ -136,7 +142,7 @@
   when: ['refusal=peers.algorithm.order* | refusal=network.contention.resolution*']
   reason: The refusal names the other option of the pair.
 - key: network.lan.profile
-  when: ['refusal=network.*WiFi*']
+  when: ['refusal=network.*WiFi* | refusal=traces.*WiFi*']
   reason: The refusal names the cell or access link that no longer fits.
 
 # Faults that end a run with a message
