@@ -30,6 +30,10 @@ impl RunRecord {
         if let Some(trial) = self.trial.as_ref().filter(|_| name == "loss") {
             return trial.to_string();
         }
+        // JSON stores infinity and NaN alike, so a reader of the summary could not repeat either.
+        if !value.is_finite() {
+            return format!("no finite {}", in_line(name));
+        }
         let noise = scores.get(&format!("{name}_noise_std")).map(|deviation| format!(" ± {deviation:.4}"));
         let initial = self.initial_score.map(|initial| format!(" ({} before training)", text(initial)));
         let naive = scores
