@@ -44,6 +44,9 @@
 - key: network.lan.bandwidth
   when: ['network.lan.up=1Mbps', 'peers.algorithm=*gossip*']
   reason: A gossiping peer seldom receives from two at once, so the sender's uplink limits the throughput.
+- key: network.lan.down
+  when: ['network.lan.up=1Mbps', network.contention=fifo]
+  reason: One transfer at a time goes no faster than its sender's uplink.
 - key: network.resend_after
   when: ['network.reliable=true | faults.messages=*duplicate*']
   reason: It acts only when an acknowledgement is late.
