@@ -11,8 +11,11 @@
 - key: training.optimizer* | training.schedule* | training.shuffle | training.drop_last | dataset.* | partition* | seeds.data
   when: ['training.max_time=5ms', 'training.split=*']
   reason: The time limit ends the run before its first commit.
-- key: peers.algorithm.*
-  when: ['training.max_time=5ms', 'network.lan.shared=*']
+- key: partition*
+  when: ['*.aggregator=zeno', '*.policy=*after: 100us*']
+  reason: The trusted client misses every deadline, so no update is accepted.
+- key: peers.algorithm.* | network.lan.up
+  when: ['training.max_time=5ms', 'network.lan.shared=* | network.lan.up=*']
   reason: The time limit ends the run before the first exchange.
 - key: evaluation.patience
   when: ['evaluation.every=1h']
@@ -45,7 +48,7 @@
   when: ['network.lan.up=1Mbps', 'peers.algorithm=*gossip*']
   reason: A gossiping peer seldom receives from two at once, so the sender's uplink limits the throughput.
 - key: network.lan.down
-  when: ['network.lan.up=1Mbps', network.contention=fifo]
+  when: ['network.lan.up=1Mbps | network.lan.bandwidth=1Mbps', 'network.contention=fifo | *.policy=*clients: 1*']
   reason: One transfer at a time goes no faster than its sender's uplink.
 - key: network.resend_after
   when: ['network.reliable=true | faults.messages=*duplicate*']
@@ -62,8 +65,8 @@
 - key: attacks.*
   when: ['faults.events=*at: 1ms, crash*']
   reason: The attacker crashes before its first update.
-- key: network.* | faults.messages* | tiers.*.policy.staleness | devices.default
-  when: ['hosts.worker1={nodes: [worker1, global]*', '*.policy=*async* | *.policy=staleness_aware | *.policy=*rennala*']
+- key: network.* | faults.messages* | tiers.*.policy.staleness | tiers.*.policy.lambda | tiers.*.policy.decay | devices.default
+  when: ['hosts.worker1={nodes: [worker1, global]*', '*.policy=*async* | *.policy=staleness_aware | *.policy=*asgd* | *.policy=*rennala*']
   reason: The worker on the server's own machine makes every commit before a message has crossed the network.
 - key: tiers.local.policy.slack
   when: ['*.uplink.wait=true']
@@ -131,7 +134,7 @@
   when: ['*.policy=*fedasync*', '*.aggregator=*dp_f*']
   reason: A private aggregator clips the weighted update, so the weight of a long one cancels out.
 - key: attacks.z
-  when: ['*.policy=*async* | *.policy=*asgd* | *.policy=*ssp* | *.policy=stale* | *.policy=*ringmaster* | *.policy=*waves* | *.policy=*k_sync* | *.policy=*k_batch_sync* | *.policy=*fraction: 0.3* | *.policy=*clients: 1* | *.policy=*wait_for* | *.policy=*fedbuff, k: 2* | *.policy=*after: 100us*']
+  when: ['*.policy=*async* | *.policy=*asgd* | *.policy=*ssp* | *.policy=stale* | *.policy=*ringmaster* | *.policy=*waves* | *.policy=*k_sync* | *.policy=*k_batch_sync* | *.policy=*fraction: 0.3* | *.policy=*clients: 1* | *.policy=*wait_for* | *.policy=*fedbuff, k: 2* | *.policy=*decoupled* | *.policy=*after: 100us*']
   reason: ALIE scales the deviation of a commit's honest updates, which is 0 for fewer than two.
 - key: partition*
   when: ['attacks=*0.7*drawn*']

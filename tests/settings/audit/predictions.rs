@@ -55,9 +55,10 @@ pub fn continued(case: &Case<'_>, run: &SimulatedRun) -> Result<bool> {
         format!("seed={}", case.seed + 1),
         "training.max_time=1ns".to_owned(),
     ]);
+    let lacks_rows = |error: String| error.contains("holds no samples") || error.contains("takes 0 of");
     let next = match app::simulate(&Context::new(&Registry::default()), &options) {
-        // Under privacy each group is placed at random, so another seed may leave a worker without any.
-        Err(error) if !run.summary.privacy.is_empty() && error.to_string().contains("holds no samples") => {
+        // Under privacy each group is placed at random, so another seed may leave a worker or a split without any.
+        Err(error) if !run.summary.privacy.is_empty() && lacks_rows(error.to_string()) => {
             return Ok(false);
         }
         next => next?.runs.remove(0),
