@@ -238,10 +238,11 @@ fn report(result: &mut Replay, plan: &Plan, replayed: &Replayed, real: f64, took
     let Replayed { events, commits, .. } = replayed;
     result.note("replayed", format!("{events} inputs; {commits} commits have the digests of the run"));
     if let Some(digest) = replayed.digest {
-        // The run's own digest is that of the peers' mean.
-        let whose =
-            if plan.peers.is_some() { format!(" (of {})", plan.nodes[0].name) } else { String::new() };
-        result.note("model", format!("{digest}{whose}"));
+        result.note("model", digest.to_string());
+        if plan.peers.is_some() {
+            let first = &plan.nodes[0].name;
+            result.note("peers", format!("this is the model of {first}; the run saves the mean of all"));
+        }
     }
     result.note(
         "time",
