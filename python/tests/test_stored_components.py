@@ -3,6 +3,7 @@
 import json
 import os
 import shutil
+import socket
 import subprocess
 import sys
 import tarfile
@@ -13,23 +14,54 @@ import pytest
 RELEASES = Path(__file__).parents[2] / "tests/compat/releases"
 
 
-@pytest.mark.parametrize("release", ["0.4.0"])
-def test_a_run_with_a_policy_and_a_rule_replays_and_resumes(release, tmp_path):
+def unpacked(release, name, folder):
     with tarfile.open(RELEASES / f"{release}.tar.gz") as archive:
         for entry in archive:
-            if entry.isfile() and entry.name.startswith("python/"):
-                (tmp_path / entry.name).parent.mkdir(parents=True, exist_ok=True)
-                with (tmp_path / entry.name).open("wb") as file:
+            if not entry.isdir() and entry.name.startswith(f"{name}/"):
+                (folder / entry.name).parent.mkdir(parents=True, exist_ok=True)
+                with (folder / entry.name).open("wb") as file:
                     shutil.copyfileobj(archive.extractfile(entry), file)
-    project = tmp_path / "python"
+    return folder / name
 
-    def summary(run):
-        return json.loads((project / run / "summary.json").read_text())
 
-    assert 0 < summary("run")["commits"] < summary("whole")["commits"]
-    for arguments in (["replay", "whole"], ["sim", "--resume", "run"]):
-        command, variables = [sys.executable, "-m", "hcddl", *arguments], os.environ | {"HCDDL_PYTHON": "components.py"}
-        done = subprocess.run(command, cwd=project, env=variables, capture_output=True, text=True, check=False)
-        assert done.returncode == 0, done.stderr
+def succeeds(project, *arguments):
+    variables = os.environ | {"HCDDL_PYTHON": next((path.name for path in project.glob("*.py")), "")}
+    command = [sys.executable, "-m", "hcddl", *arguments]
+    done = subprocess.run(command, cwd=project, env=variables, capture_output=True, text=True, check=False)
+    assert done.returncode == 0, done.stderr
+
+
+def summary(run):
+    return json.loads((run / "summary.json").read_text())
+
+
+@pytest.mark.parametrize(
+    ("release", "name"),
+    [("0.4.0", "python"), ("0.5.0", "python"), ("0.5.0", "algorithms/async_hfl"), ("0.5.0", "algorithms/mifa")],
+)
+def test_a_run_with_a_policy_and_a_rule_replays_and_resumes(release, name, tmp_path):
+    project = unpacked(release, name, tmp_path)
+    assert 0 < summary(project / "run")["commits"] < summary(project / "whole")["commits"]
+    succeeds(project, "replay", "whole")
+    succeeds(project, "sim", "--resume", "run")
     for key in ("commits", "weight_digest", "trace_digest", "staleness"):
-        assert summary("run")[key] == summary("whole")[key], key
+        assert summary(project / "run")[key] == summary(project / "whole")[key], key
+
+
+def test_a_deployment_of_the_readmes_class_replays_and_resumes(tmp_path):
+    project = unpacked("0.5.0", "algorithms/cached", tmp_path)
+    succeeds(project, "replay", "resumed")
+    record = project / "run/deploy.json"
+    record.write_text(record.read_text().replace("/tmp/hcddl-project", str(project)))
+    deployment = json.loads((project / "run/deployment.json").read_text())
+    deployment["settings"]["paced"] = False
+    listeners = [socket.create_server(("127.0.0.1", 0)) for _ in deployment["nodes"]]
+    for node, listener in zip(deployment["nodes"], listeners, strict=True):
+        with listener:
+            node["port"] = listener.getsockname()[1]
+    for path in (project / "run").rglob("deployment.json"):
+        path.write_text(json.dumps(deployment))
+    succeeds(project, "deploy", "--resume", "run")
+    assert summary(project / "run")["commits"] == summary(project / "resumed")["commits"]
+    # The replay computes the policy's state from the start, so it matches only if the stored state was read whole.
+    succeeds(project, "replay", "run")

@@ -13,9 +13,11 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 /// The releases whose files are stored here, oldest first.
-pub const RELEASES: [&str; 5] = ["ee39709", "8a7e745", "0.2.0", "0.3.0", "0.4.0"];
+pub const RELEASES: [&str; 6] = ["ee39709", "8a7e745", "0.2.0", "0.3.0", "0.4.0", "0.5.0"];
 /// Tuned studies, systemd units and runs with Python components are stored from 0.4.0 on.
 const SINCE_0_4: &[&str] = RELEASES.split_at(4).1;
+/// Studies can grow from 0.5.0 on.
+const SINCE_0_5: &[&str] = RELEASES.split_at(5).1;
 
 /// Named by the archive's digest and renamed into place, so that tests in several processes can share it.
 fn unpacked(release: &str) -> PathBuf {

@@ -174,9 +174,13 @@ def store_python(release: Release) -> None:
         space.run(*args, "whole")
         interrupt_midway(space, [*args, "run"], commits(FOLDER / "whole/summary.json"))
         shutil.rmtree(FOLDER / "__pycache__", ignore_errors=True)
-        for record in FOLDER.glob("*/repeat.json"):
-            interpreter = json.loads(record.read_text())["command"][0]
-            record.write_text(record.read_text().replace(interpreter, "/nonexistent/bin/python"))
+        forget_interpreter()
+
+
+def forget_interpreter() -> None:
+    for record in FOLDER.glob("*/repeat.json"):
+        interpreter = json.loads(record.read_text())["command"][0]
+        record.write_text(record.read_text().replace(interpreter, "/nonexistent/bin/python"))
 
 
 def store_search(release: Release) -> None:

@@ -18,6 +18,7 @@ from collections.abc import Callable
 from functools import partial
 from pathlib import Path
 
+from algorithms import store_algorithms
 from federation import store_federation
 from projects import store_projects, store_python, store_search
 from services import store_services
@@ -85,6 +86,20 @@ def store_study(release: Release, study: str = "study") -> None:
             space.keep(name, release.out / study / name)
 
 
+def store_grown_study(release: Release) -> None:
+    """Stores a tuned study that has gained a method and a seed."""
+    if (release.out / "grown").exists():
+        return
+    with release.workspace(HERE / "tuned.yml") as space:
+        file, args = space.folder / "tuned.yml", ["study", "tuned.yml", "--threads", "1", "--quiet", "--out", "whole"]
+        space.run(*args)
+        grown = file.read_text().replace("[fedavg, fedasync]", "[fedavg, fedbuff(2), fedasync]")
+        file.write_text(grown.replace("interleaving: 3", "interleaving: 4"))
+        space.run(*args)
+        for name in ("tuned.yml", "whole"):
+            space.keep(name, release.out / "grown" / name)
+
+
 def store_tokens(release: Release) -> None:
     with release.workspace() as space:
         if not (release.out / "tokens").exists():
@@ -103,6 +118,7 @@ PARTS: dict[str, Callable[[Release], None]] = {
     "sim": store_simulations,
     "study": store_study,
     "tuned": partial(store_study, study="tuned"),
+    "grown": store_grown_study,
     "tokens": store_tokens,
     "deployed": store_deployments,
     "device": store_device_table,
@@ -110,6 +126,7 @@ PARTS: dict[str, Callable[[Release], None]] = {
     "tune": store_search,
     "federation": store_federation,
     "python": store_python,
+    "algorithms": store_algorithms,
     "services": store_services,
 }
 

@@ -1,7 +1,7 @@
 //! Studies of earlier releases continue with the defaults that they began with.
 
 use super::runs::{assert_mentions, edit, samples};
-use super::{RELEASES, Restored, SINCE_0_4};
+use super::{RELEASES, Restored, SINCE_0_4, SINCE_0_5};
 use std::fs;
 
 const CONTINUE: [&str; 6] = ["study", "run/study.yml", "--threads", "1", "--out", "run/half"];
@@ -45,6 +45,32 @@ fn a_tuned_study_keeps_its_levels_and_ends_as_it_would_have() {
         assert_eq!(results("half").len(), 6);
         assert_eq!(results("half"), results("whole"), "{release}");
         study.succeeds(&["report", "run/half"]);
+    }
+}
+
+#[test]
+fn a_grown_study_keeps_its_runs_and_grows_again() {
+    for release in SINCE_0_5 {
+        let study = Restored::new(release, "grown");
+        let read = |path: &str| fs::read_to_string(study.dir.join(path)).unwrap();
+        let results = || -> Vec<String> {
+            // A run that was repeated would have another wall time.
+            let runs = read("whole/finished.jsonl");
+            let runs = runs.lines().map(|line| line.parse::<serde_json::Value>().unwrap());
+            runs.map(|run| format!("{} {}", run["summary"]["weight_digest"], run["wall_time_s"])).collect()
+        };
+        let (stored, command) = (results(), ["study", "run/tuned.yml", "--out", "run/whole"]);
+        study.succeeds(&command);
+        assert_eq!((stored.len(), &stored), (12, &results()), "{release}");
+        fs::write(
+            study.dir.join("tuned.yml"),
+            read("tuned.yml").replace("fedasync]", "fedasync, fedbuff(1)]"),
+        )
+        .unwrap();
+        study.succeeds(&command);
+        let grown = results();
+        assert!(grown.len() == 16 && stored.iter().all(|run| grown.contains(run)), "{release}: {grown:?}");
+        study.succeeds(&["report", "run/whole"]);
     }
 }
 

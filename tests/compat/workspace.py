@@ -39,13 +39,16 @@ class Workspace:
     program: Path
     folder: Path
     search_path: str = "/usr/bin:/bin"
+    # The Python file that stored runs may execute.
+    components: str | None = None
 
     def start(self, *args: str) -> "subprocess.Popen[str]":
+        allowed = {"HCDDL_PYTHON": self.components} if self.components else {}
         return subprocess.Popen(
             ["hcddl", *args],
             executable=self.program,
             cwd=self.folder,
-            env={"PATH": self.search_path, "HOME": str(self.folder), **MODEL_CACHES},
+            env={"PATH": self.search_path, "HOME": str(self.folder), **MODEL_CACHES, **allowed},
             stdout=subprocess.PIPE,
             stderr=subprocess.STDOUT,
             text=True,

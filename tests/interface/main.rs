@@ -36,6 +36,16 @@ macro_rules! test_example {
             assert_eq!(run.unwrap().summary.commits, 3);
         }
     };
+    (custom_algorithm) => {
+        #[test]
+        fn runs() {
+            let options = options::<NoOptions>;
+            let row =
+                Row { name: "own", summary: "", example: "own", positional: &[], options, build: build as _ };
+            let laws = hcddl::test::Laws::named("own").register(|registry| registry.policies.add(row));
+            laws.schedules(1).check().unwrap();
+        }
+    };
     ($comparison:ident) => {
         #[test]
         fn runs() {

@@ -113,6 +113,9 @@ class Workspace:
         if first in self.crates:
             return self.resolve(self.crates[first], rest)
         targets = [target for name, _, target in module.names if name == first]
+        if not rest:
+            # A re-exported function does not export the private module of the same name.
+            targets = [target for name, public, target in module.names if name == first and public] or targets
         targets = targets or [[*glob, first] for glob in self.globs(module) if glob[0] != first]
         found: list[Item] = []
         for target in targets:

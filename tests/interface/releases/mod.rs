@@ -5,6 +5,8 @@ mod release_0_2_0;
 mod release_0_3_0;
 #[path = "0.4.0/mod.rs"]
 mod release_0_4_0;
+#[path = "0.5.0/mod.rs"]
+mod release_0_5_0;
 #[path = "8a7e745/mod.rs"]
 mod release_8a7e745;
 #[path = "ee39709/mod.rs"]
