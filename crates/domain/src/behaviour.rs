@@ -17,8 +17,10 @@ impl Revision {
     pub const FOURTH: Self = Self(4);
     /// Version 0.4.0.
     pub const FIFTH: Self = Self(5);
+    /// Version 0.5.0.
+    pub const SIXTH: Self = Self(6);
     /// This release. Raise it with the first former default or correction that a release adds.
-    pub const CURRENT: Self = Self(6);
+    pub const CURRENT: Self = Self(7);
 }
 
 /// A behaviour that a release has replaced. Code asks for these by name, and never for a release.

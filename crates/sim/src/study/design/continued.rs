@@ -160,7 +160,7 @@ impl<'a> Study<'a> {
         self.inputs[cell.combination as usize].fingerprints.get("data").filter(|_| is_checked)
     }
 
-    fn restore_defaults(&mut self, dir: &Path) -> Result<(), UserError> {
+    pub(super) fn restore_defaults(&mut self, dir: &Path) -> Result<(), UserError> {
         let (mut restored, mut corrected) = (Vec::new(), BTreeSet::new());
         for index in 0..self.inputs.len() {
             let cell = self.cell(index as u64 * self.runs_of_combination());

@@ -84,8 +84,8 @@ impl Study<'_> {
         }) else {
             return Ok(None);
         };
-        // New runs beside those of another release would follow other rules.
-        let provenance = Provenance::read(dir)?.filter(|own| own.revision() == Revision::CURRENT);
+        // New runs beside those of a release before 0.5.0 would follow other rules.
+        let provenance = Provenance::read(dir)?.filter(|own| own.revision() >= Revision::SIXTH);
         let digests =
             std::fs::read(dir.join(FILE)).ok().and_then(|text| serde_json::from_slice::<Digests>(&text).ok());
         let Some((provenance, digests)) = provenance.zip(digests) else { return Ok(None) };
@@ -144,6 +144,11 @@ impl Study<'_> {
         let archive = renumber::renumber(dir, former.json, numbers, &files)?;
         if replaced > 0 && self.trial.is_none() {
             former.warnings.push(format!("tuning now chooses other levels for {replaced} runs, which are repeated; the former tables are in `{}`", archive.display()));
+        }
+        if self.provenance.revision() < Revision::CURRENT {
+            let known = self.warnings.clone();
+            self.restore_defaults(dir)?;
+            former.warnings.extend(self.warnings.iter().filter(|text| !known.contains(text)).cloned());
         }
         Ok(former.warnings)
     }
