@@ -7,7 +7,7 @@ use hcddl_plan::measure::outcome::{CommitRow, EvaluationRow, Observer, Progress,
 use hcddl_plan::measure::score::BUILT_IN;
 use hcddl_plan::measure::snapshot::{NextFrame, Snapshot};
 use hcddl_plan::plan::{Fault, Plan, StopPlan};
-use hcddl_protocol::node::{Effect, Event};
+use hcddl_protocol::node::{Action, Effect, Event, released};
 use hcddl_runtime::record::pace::Pace;
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 use std::collections::BTreeMap;
@@ -240,9 +240,14 @@ impl Observer for Both<'_> {
     }
 
     fn effects(&mut self, now: Time, node: NodeId, effects: &[Effect]) {
+        let actions = effects.iter().map(|effect| released::action(effect.clone(), node));
+        self.actions(now, node, &Vec::from_iter(actions));
+    }
+
+    fn actions(&mut self, now: Time, node: NodeId, effects: &[Action]) {
         for observer in [&mut *self.0, &mut *self.1] {
             if observer.wants_events() {
-                observer.effects(now, node, effects);
+                observer.actions(now, node, effects);
             }
         }
     }

@@ -7,7 +7,7 @@ use hcddl_learn::invert::Seen;
 use hcddl_plan::measure::outcome::{CommitRow, EvaluationRow, Observer, Progress, TimelineSpan};
 use hcddl_protocol::node::kinds::UPDATE;
 use hcddl_protocol::node::work::{Outcome, Train, Work};
-use hcddl_protocol::node::{Effect, Event};
+use hcddl_protocol::node::{Action, Event};
 use hcddl_runtime::run::execute::Tools;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -99,15 +99,15 @@ impl Observer for Eavesdropper {
 
     fn event(&mut self, _: Time, _: NodeId, _: &Event) {}
 
-    fn effects(&mut self, _: Time, node: NodeId, effects: &[Effect]) {
+    fn actions(&mut self, _: Time, node: NodeId, effects: &[Action]) {
         for effect in effects.iter().filter(|_| node == self.worker) {
             match effect {
-                Effect::Run { work: Work::Train(job), .. } => {
+                Action::Run { work: Work::Train(job), .. } => {
                     self.training = Some(job.clone());
                     self.codec = None;
                 }
-                Effect::Run { work: Work::Encode { codec, .. }, .. } => self.codec = Some(*codec),
-                Effect::Send { to, message } if *to == self.server && message.kind == UPDATE => {
+                Action::Run { work: Work::Encode { codec, .. }, .. } => self.codec = Some(*codec),
+                Action::Send { to, message } if *to == self.server && message.kind == UPDATE => {
                     if self.sent.len() == KEPT {
                         drop(self.sent.remove(0));
                     }

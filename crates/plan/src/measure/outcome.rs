@@ -7,7 +7,7 @@ use super::record::{RunRecord, Totals};
 use super::snapshot::{NextFrame, Snapshot};
 use crate::plan::{Fault, Plan};
 use hcddl_domain::{NodeId, Params, Span, Time, Version};
-use hcddl_protocol::node::{Contribution, Effect, Event, Reason};
+use hcddl_protocol::node::{Action, Contribution, Effect, Event, Reason, released};
 use serde::{Deserialize, Deserializer, Serialize};
 use std::collections::BTreeMap;
 
@@ -35,6 +35,12 @@ pub trait Observer: Send {
     fn event(&mut self, _now: Time, _node: NodeId, _event: &Event) {}
     /// What the node wants done because of that event, before any of it is done.
     fn effects(&mut self, _now: Time, _node: NodeId, _effects: &[Effect]) {}
+    /// What the simulator calls in the place of [`Observer::effects`].
+    #[doc(hidden)]
+    fn actions(&mut self, now: Time, node: NodeId, actions: &[Action]) {
+        let effects = actions.iter().filter_map(|action| released::effect(action.clone(), node));
+        self.effects(now, node, &Vec::from_iter(effects));
+    }
     /// Whether [`Observer::event`] and [`Observer::effects`] should be called at all.
     fn wants_events(&self) -> bool {
         false

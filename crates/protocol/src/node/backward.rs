@@ -1,7 +1,7 @@
 //! The gradient of a whole model, slice by slice, the last layers first: what is ready of it can travel while the rest is computed.
 
 use super::work::{Outcome, Work};
-use super::{Effects, Jobs};
+use super::{Actions, Jobs};
 use hcddl_domain::work::{Passed, SliceMade, SliceStep, SliceWay, Trained};
 use hcddl_domain::{JobId, Params};
 use serde::{Deserialize, Serialize};
@@ -28,7 +28,7 @@ impl Backward {
         slices: &[Range<usize>],
         cursor: u64,
         jobs: &mut Jobs,
-        out: &mut Effects,
+        out: &mut Actions,
     ) -> Self {
         let params = slices.iter().map(|slice| model.part(slice)).collect();
         let mut own = Self { job: None, cursor, params, passed: Vec::new(), samples: 0, loss: f32::NAN };
@@ -51,7 +51,7 @@ impl Backward {
         self.params.is_empty()
     }
 
-    fn go(&mut self, slice: usize, way: SliceWay, jobs: &mut Jobs, out: &mut Effects) {
+    fn go(&mut self, slice: usize, way: SliceWay, jobs: &mut Jobs, out: &mut Actions) {
         let job = jobs.fresh();
         self.job = Some(job);
         let below = slice.checked_sub(1).map(|below| self.passed[below].clone());
@@ -59,14 +59,14 @@ impl Backward {
         out.run(job, Work::Slice(Box::new(SliceStep { slice, params, cursor: self.cursor, below, way })));
     }
 
-    fn forward(&mut self, jobs: &mut Jobs, out: &mut Effects) {
+    fn forward(&mut self, jobs: &mut Jobs, out: &mut Actions) {
         let slice = self.passed.len();
         let is_last = slice + 1 == self.params.len();
         self.go(slice, if is_last { SliceWay::Turn } else { SliceWay::Forward }, jobs, out);
     }
 
     /// Takes the result of its job and goes on; returns the gradient of the next slice, if it is there.
-    pub(crate) fn done(&mut self, outcome: Outcome, jobs: &mut Jobs, out: &mut Effects) -> Option<Params> {
+    pub(crate) fn done(&mut self, outcome: Outcome, jobs: &mut Jobs, out: &mut Actions) -> Option<Params> {
         self.job = None;
         let (gradient, slope, samples, loss) = match outcome {
             Outcome::Slice(made) => match *made {

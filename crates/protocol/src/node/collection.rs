@@ -1,6 +1,6 @@
 //! What a worker remembers so that its server can ask for the work that it has done so far.
 
-use super::{Effect, Train};
+use super::{Action, Train};
 use hcddl_domain::{JobId, Version};
 use serde::{Deserialize, Serialize};
 
@@ -26,9 +26,9 @@ impl Collection {
         self.running = None;
     }
 
-    pub fn collect(&mut self, Version(version): Version) -> Option<Effect> {
+    pub fn collect(&mut self, Version(version): Version) -> Option<Action> {
         self.early = (self.last_begun != Some(version)).then_some(version);
         let (job, train) = self.running.take_if(|(_, train)| train.version == version)?;
-        Some(Effect::Cancel { job, keep_partial: Some(Box::new(train)) })
+        Some(Action::Cancel { job, keep_partial: Some(Box::new(train)) })
     }
 }

@@ -1,13 +1,8 @@
-//! A job as a carrier runs it. Nodes ask for jobs with the closed [`Work`], in which newer kinds are encoded as reserved
-//! codecs. Only this file knows that encoding.
+//! A job as a carrier runs it.
 
 use super::{Train, Work};
 use hcddl_domain::{Params, Version};
 use std::borrow::Cow;
-
-const MODEL: u16 = u16::MAX;
-const BASELINE: u16 = u16::MAX - 1;
-pub(super) const FIRST_RESERVED_CODEC: u16 = BASELINE;
 
 #[derive(Clone, Debug)]
 pub enum JobSpec {
@@ -16,7 +11,7 @@ pub enum JobSpec {
 }
 
 /// A site's evaluation. Its outcome is `Outcome::Encoded` with the report, which is empty if the site does not answer.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, PartialEq)]
 pub struct Evaluate {
     pub version: Version,
     /// Whether the site trains a model alone, for as long as that version took, and reports on that one.
@@ -54,28 +49,5 @@ impl JobSpec {
             Self::Work(work) => Cow::Borrowed(work),
             Self::Evaluate(job) => Cow::Owned(job.clone().into()),
         }
-    }
-}
-
-impl From<Work> for JobSpec {
-    #[inline]
-    fn from(work: Work) -> Self {
-        match work {
-            Work::Encode { tensor, codec: codec @ FIRST_RESERVED_CODEC.., counter, .. } => {
-                Self::Evaluate(Evaluate {
-                    version: Version(counter),
-                    is_baseline: codec != MODEL,
-                    model: (codec == MODEL || !tensor.is_empty()).then_some(tensor),
-                })
-            }
-            work => Self::Work(work),
-        }
-    }
-}
-
-impl From<Evaluate> for Work {
-    fn from(Evaluate { version, is_baseline, model }: Evaluate) -> Self {
-        let codec = if is_baseline { BASELINE } else { MODEL };
-        Self::Encode { tensor: model.unwrap_or(Params::absent(0)), residual: None, codec, counter: version.0 }
     }
 }

@@ -6,7 +6,7 @@
 
 use super::kinds::UPDATE;
 use super::parts::PART_UPDATE;
-use super::{Cx, Effect, Effects, Event, Metric, Node, NodeState};
+use super::{Action, Actions, Cx, Event, Metric, Node, NodeState};
 use crate::compress::Pieces;
 use hcddl_domain::{Coded, Data, Head, Kind, Lane, Message, NodeId, Span, Time, Token, Version};
 use serde::{Deserialize, Serialize};
@@ -89,18 +89,18 @@ impl Lossy {
         Self { inner, config, state: state.unwrap_or_default() }
     }
 
-    fn pass_on(&mut self, cx: &Cx, event: Event, out: &mut Effects) {
-        let mut effects = Effects::default();
-        self.inner.on(cx, event, &mut effects);
+    fn pass_on(&mut self, cx: &Cx, event: Event, out: &mut Actions) {
+        let mut effects = Actions::default();
+        self.inner.act(cx, event, &mut effects);
         for effect in effects.0 {
             match effect {
-                Effect::Send { to, message } => self.send(to, message, out),
+                Action::Send { to, message } => self.send(to, message, out),
                 effect => out.push(effect),
             }
         }
     }
 
-    fn send(&self, to: NodeId, mut message: Message, out: &mut Effects) {
+    fn send(&self, to: NodeId, mut message: Message, out: &mut Actions) {
         let Some(pieces) = self.config.up.get(&to) else { return out.send(to, message) };
         let Some(coded) = coded(&mut message).filter(|coded| coded.bytes == pieces.bytes()) else {
             return out.send(to, message);
@@ -122,7 +122,7 @@ impl Lossy {
     }
 
     /// The part of an update that must arrive has come.
-    fn update(&mut self, cx: &Cx, from: NodeId, message: Message, out: &mut Effects) {
+    fn update(&mut self, cx: &Cx, from: NodeId, message: Message, out: &mut Actions) {
         // Who sends another one has no more pieces of the former.
         self.go_on(cx, from, out);
         let name = name(&message.head);
@@ -134,7 +134,7 @@ impl Lossy {
         self.look(cx, from, out);
     }
 
-    fn piece(&mut self, cx: &Cx, from: NodeId, mut message: Message, out: &mut Effects) {
+    fn piece(&mut self, cx: &Cx, from: NodeId, mut message: Message, out: &mut Actions) {
         let Some(pieces) = self.config.own else { return };
         let (name, number) = (name(&message.head), message.head.samples);
         let fits = |coded: &&mut Coded| coded.bytes == pieces.each && number < pieces.count;
@@ -160,7 +160,7 @@ impl Lossy {
     }
 
     /// Goes on if everything is there or nothing has come for long enough; else looks again when that may be.
-    fn look(&mut self, cx: &Cx, from: NodeId, out: &mut Effects) {
+    fn look(&mut self, cx: &Cx, from: NodeId, out: &mut Actions) {
         let (Some(pieces), Some(coming)) = (self.config.own, self.state.coming.get(&from)) else { return };
         if coming.update.is_none() {
             return;
@@ -169,11 +169,11 @@ impl Lossy {
         if coming.has_all(&pieces) || quiet >= pieces.patience {
             return self.go_on(cx, from, out);
         }
-        out.push(Effect::SetTimer { after: Span(pieces.patience.0 - quiet.0), token: timer(from) });
+        out.push(Action::SetTimer { after: Span(pieces.patience.0 - quiet.0), token: timer(from) });
     }
 
     /// Tells the server of an update, with what is there of it.
-    fn go_on(&mut self, cx: &Cx, from: NodeId, out: &mut Effects) {
+    fn go_on(&mut self, cx: &Cx, from: NodeId, out: &mut Actions) {
         let (Some(pieces), Some(coming)) = (self.config.own, self.state.coming.get_mut(&from)) else {
             return;
         };
@@ -197,9 +197,9 @@ impl Lossy {
             });
         }
         if missing > 0 {
-            out.push(Effect::Record(Metric { name: "lost_pieces".into(), value: missing as f64 }));
+            out.push(Action::Record(Metric { name: "lost_pieces".into(), value: missing as f64 }));
         }
-        out.push(Effect::ClearTimer(timer(from)));
+        out.push(Action::ClearTimer(timer(from)));
         self.pass_on(cx, Event::Received { from, message: update }, out);
     }
 }
@@ -217,7 +217,9 @@ fn kind_of(lane: Lane) -> Kind {
 }
 
 impl Node for Lossy {
-    fn on(&mut self, cx: &Cx, event: Event, out: &mut Effects) {
+    crate::released_node_methods!();
+
+    fn act(&mut self, cx: &Cx, event: Event, out: &mut Actions) {
         match event {
             Event::Received { from, message } if message.lane().is_behind() => {
                 self.piece(cx, from, message, out);
@@ -238,7 +240,7 @@ impl Node for Lossy {
             }
             Event::Down(node) => {
                 if self.state.coming.remove(&node).is_some_and(|coming| coming.update.is_some()) {
-                    out.push(Effect::ClearTimer(timer(node)));
+                    out.push(Action::ClearTimer(timer(node)));
                 }
                 self.pass_on(cx, Event::Down(node), out);
             }

@@ -4,6 +4,7 @@
 //! A node never awaits, reads a clock, draws global randomness or touches the world. One call handles one
 //! event to its end.
 
+mod action;
 pub mod backward;
 pub mod bond;
 mod collection;
@@ -19,6 +20,8 @@ pub mod parts;
 pub mod peer;
 mod reason;
 pub mod relay;
+#[doc(hidden)]
+pub mod released;
 pub mod reliable;
 pub mod secure;
 pub mod server;
@@ -31,6 +34,10 @@ pub mod uplink;
 pub mod work;
 pub mod worker;
 
+#[doc(hidden)]
+pub use action::{Action, Actions, Pause};
+#[doc(hidden)]
+pub use end::End;
 use hcddl_domain::{JobId, Message, NodeId, Params, Seeds, Span, Strange, Stream, Time, Token, Version};
 pub use reason::Reason;
 use serde::{Deserialize, Serialize};
@@ -40,6 +47,13 @@ pub use work::{Fold, FoldInput, Folded, OptState, Outcome, Train, Trained, Work}
 pub trait Node: Send {
     /// Handles one event to its end.
     fn on(&mut self, cx: &Cx, event: Event, out: &mut Effects);
+    /// What carriers call. Built-in nodes implement this, and derive [`Node::on`] from it.
+    #[doc(hidden)]
+    fn act(&mut self, cx: &Cx, event: Event, out: &mut Actions) {
+        let mut effects = Effects::default();
+        self.on(cx, event, &mut effects);
+        out.0.extend(effects.0.into_iter().map(|effect| released::action(effect, cx.me)));
+    }
     /// Everything the node knows, so that a checkpoint or a restart can build it again.
     fn save(&self) -> NodeState;
     /// A hint that a message of this node will come soon, for nodes that keep much in other places of memory.

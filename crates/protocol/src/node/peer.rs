@@ -1,7 +1,7 @@
 //! What every peer knows and does, whatever its algorithm: gradients, linear combinations, rounds.
 
 use super::work::{Fold, FoldInput, OptState, Outcome, Train, UpdateKind, Work};
-use super::{Commit, Contribution, Effect, Effects, Jobs, Reason};
+use super::{Action, Actions, Commit, Contribution, End, Jobs};
 use crate::policy::fold::{Demands, FoldRule};
 use crate::policy::optimizer::Sgd;
 use hcddl_domain::{Data, JobId, Message, NodeId, Params, Version};
@@ -201,7 +201,7 @@ impl PeerState {
         self.memory.take_if(is_near).map(|memory| *memory)
     }
 
-    pub(crate) fn run(&mut self, mut work: Work, out: &mut Effects) {
+    pub(crate) fn run(&mut self, mut work: Work, out: &mut Actions) {
         if let Work::Train(train) = &mut work {
             (train.version, train.round) = (self.round, self.round);
         }
@@ -211,7 +211,7 @@ impl PeerState {
     }
 
     /// Starts the gradient of this round at the current model.
-    pub(crate) fn start_gradient(&mut self, steps: u64, out: &mut Effects) {
+    pub(crate) fn start_gradient(&mut self, steps: u64, out: &mut Actions) {
         let train = Train {
             cursor: self.cursor,
             opt: self.local.clone(),
@@ -221,7 +221,7 @@ impl PeerState {
     }
 
     /// Starts the linear combination of these tensors; its result comes as the aggregate of the fold.
-    pub(crate) fn start_combination(&mut self, terms: Vec<(Params, f32)>, out: &mut Effects) {
+    pub(crate) fn start_combination(&mut self, terms: Vec<(Params, f32)>, out: &mut Actions) {
         self.start_fold(Arc::new(crate::policy::fold::Sum), terms, out);
     }
 
@@ -230,7 +230,7 @@ impl PeerState {
         &mut self,
         rule: Arc<dyn FoldRule>,
         terms: Vec<(Params, f32)>,
-        out: &mut Effects,
+        out: &mut Actions,
     ) {
         let inputs = terms.into_iter().map(|(tensor, weight)| FoldInput::new(tensor, weight, 1)).collect();
         let fold = Fold::combination(rule, inputs, self.model.clone());
@@ -239,7 +239,7 @@ impl PeerState {
 
     /// Starts what a rule makes of these models and the peer's own, by their differences from that; its result is the new model.
     /// Models that are not finite have no part in it.
-    pub(crate) fn start_meeting(&mut self, rule: Arc<dyn FoldRule>, models: Vec<Params>, out: &mut Effects) {
+    pub(crate) fn start_meeting(&mut self, rule: Arc<dyn FoldRule>, models: Vec<Params>, out: &mut Actions) {
         let all = std::iter::once(self.model.clone()).chain(models);
         let inputs = all.map(|model| FoldInput::new(model, 1.0, 1)).collect();
         let fold = Fold {
@@ -254,9 +254,9 @@ impl PeerState {
 
     /// Ends the run when a neighbour has sent something else than was agreed: peers cannot go on without what it should
     /// have sent, and there is no server to do without it.
-    pub(crate) fn misfit(from: &str, what: &str, out: &mut Effects) {
+    pub(crate) fn misfit(from: &str, what: &str, out: &mut Actions) {
         let why = format!("{from} sent {what}: it runs another version of hcddl, or is broken");
-        out.push(Effect::Finish(Reason::Failed(why)));
+        out.push(Action::Finish(End::failed(why)));
     }
 
     /// The outcome of the running job; `None` for one of a former life.
@@ -273,7 +273,7 @@ impl PeerState {
         me: NodeId,
         contributors: &[NodeId],
         rounds: Option<u64>,
-        out: &mut Effects,
+        out: &mut Actions,
     ) -> bool {
         let base = Version(self.round);
         self.round += 1;
@@ -286,14 +286,14 @@ impl PeerState {
             samples: 0,
             loss: f32::NAN,
         });
-        out.push(Effect::Commit(Commit {
+        out.push(Action::Commit(Commit {
             version: Version(self.round),
             contributors: std::iter::once(own).chain(others).collect(),
             model: self.model.clone(),
         }));
         if rounds.is_some_and(|rounds| self.round >= rounds) {
             self.idle = true;
-            out.push(Effect::Finish(Reason::Rounds));
+            out.push(Action::Finish(End::Rounds));
         }
         !self.idle
     }

@@ -6,7 +6,7 @@
 
 use super::kinds::ACK;
 use super::reliable::Receipt;
-use super::{Cx, Effect, Effects, Event, Node, Outcome, Reason, Work};
+use super::{Action, Actions, Cx, End, Event, Node, Outcome, Work};
 use crate::node::{Fold, Train, Trained};
 use hcddl_domain::work::Around;
 use hcddl_domain::{
@@ -109,11 +109,11 @@ impl Transcript {
     fn tell(&mut self, event: Event) -> &mut Self {
         let _ = writeln!(self.text, "> {}", show_event(self.names, &event));
         let cx = Cx { now: self.now, me: self.me, seeds: Seeds::all(1) };
-        let mut out = Effects::default();
-        self.node.on(&cx, event, &mut out);
+        let mut out = Actions::default();
+        self.node.act(&cx, event, &mut out);
         for effect in out.0 {
             let _ = writeln!(self.text, "< {}", show_effect(self.names, &effect));
-            if let Effect::Run { job, work } = effect {
+            if let Action::Run { job, work } = effect {
                 self.jobs.insert(job, work);
             }
         }
@@ -201,28 +201,29 @@ pub(crate) fn show_done(job: JobId, outcome: &Outcome) -> String {
     format!("{job} {what}")
 }
 
-pub(crate) fn show_effect(names: Names, effect: &Effect) -> String {
+pub(crate) fn show_effect(names: Names, effect: &Action) -> String {
     match effect {
-        Effect::Run { job, work } => format!("{job} {}", show_work(work)),
-        Effect::Cancel { job, keep_partial: None } => format!("cancel {job}"),
-        Effect::Cancel { job, keep_partial: Some(_) } => format!("cancel {job}, keep what is done"),
-        Effect::Send { to, message } => format!("{}: {}", name(names, *to), show_message(message)),
-        Effect::SetTimer { after, token } => format!("timer {} in {after}", show_token(*token)),
-        Effect::ClearTimer(token) => format!("no timer {}", show_token(*token)),
-        Effect::Commit(commit) => {
+        Action::Run { job, work } => format!("{job} {}", show_work(work)),
+        Action::Cancel { job, keep_partial: None } => format!("cancel {job}"),
+        Action::Cancel { job, keep_partial: Some(_) } => format!("cancel {job}, keep what is done"),
+        Action::Send { to, message } => format!("{}: {}", name(names, *to), show_message(message)),
+        Action::SetTimer { after, token } => format!("timer {} in {after}", show_token(*token)),
+        Action::ClearTimer(token) => format!("no timer {}", show_token(*token)),
+        Action::Commit(commit) => {
             let of = commit.contributors.iter();
             let of: Vec<String> =
                 of.map(|c| format!("{} {} x {}", name(names, c.node), c.base, c.weight)).collect();
             format!("commit {} {:?} of {}", commit.version, commit.model, of.join(", "))
         }
-        Effect::Dropped { from, why } => format!("drop {}: {}", name(names, *from), why.name()),
-        Effect::Noticed { from, what } => format!("notice {}: {what:?}", name(names, *from)),
-        Effect::Record(metric) => format!("count {} {}", metric.value, metric.name),
-        Effect::Finish(reason) => show_end(reason),
+        Action::Dropped { from, why } => format!("drop {}: {}", name(names, *from), why.name()),
+        Action::Noticed { from, what } => format!("notice {}: {what:?}", name(names, *from)),
+        Action::Record(metric) => format!("count {} {}", metric.value, metric.name),
+        Action::Evaluate { .. } | Action::Notify(_) | Action::Pause(_) => format!("{effect:?}"),
+        Action::Finish(reason) => show_end(reason),
     }
 }
 
-pub(crate) fn show_end(reason: &Reason) -> String {
+pub(crate) fn show_end(reason: &End) -> String {
     format!("end {reason}")
 }
 

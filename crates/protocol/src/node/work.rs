@@ -1,7 +1,7 @@
 //! Work: everything that costs time. A job is a pure function of its description, so it can be cancelled
 //! with partial credit, run again or replayed.
 
-use super::job::{Evaluate, FIRST_RESERVED_CODEC};
+use super::job::Evaluate;
 use hcddl_domain::{Data, Params};
 use serde::{Deserialize, Serialize};
 
@@ -56,7 +56,7 @@ impl Work {
         match self {
             Work::Train(_) => "train",
             Work::Fold(_) => "fold",
-            Work::Encode { codec: FIRST_RESERVED_CODEC.., .. } => Evaluate::LABEL,
+            Work::Encode { .. } if super::released::is_evaluation(self) => Evaluate::LABEL,
             Work::Encode { .. } => "encode",
             Work::Decode { .. } => "decode",
             Work::Mask(_) => "mask",

@@ -3,7 +3,7 @@
 use super::collection::Collection;
 use super::kinds::{ASK, ASSIGN, CANCEL, COLLECT, FAILED, GO_ON, PULL, READY, SEND, UPDATE};
 use super::work::UpdateKind;
-use super::{Cx, Effect, Effects, Event, Jobs, Node, NodeState, OptState, Outcome, Train, Trained, Work};
+use super::{Action, Actions, Cx, Event, Jobs, Node, NodeState, OptState, Outcome, Train, Trained, Work};
 use hcddl_domain::work::{Around, Extra};
 use hcddl_domain::{Data, Head, JobId, Message, NodeId, Params, Progress, Stream, Task, Version};
 use serde::{Deserialize, Serialize};
@@ -151,7 +151,7 @@ impl Worker {
         worker
     }
 
-    fn assigned(&mut self, message: Message, out: &mut Effects) {
+    fn assigned(&mut self, message: Message, out: &mut Actions) {
         if let Phase::Early(trained, round) = self.state.phase.clone() {
             self.caught_up(*trained, round, message, out);
             return;
@@ -182,12 +182,12 @@ impl Worker {
         }
     }
 
-    fn train(&mut self, model: Params, head: Head, out: &mut Effects) {
+    fn train(&mut self, model: Params, head: Head, out: &mut Actions) {
         let job = self.begin(model, head.version, head, out);
         self.state.phase = Phase::Training(job, head);
     }
 
-    fn begin(&mut self, model: Params, version: Version, head: Head, out: &mut Effects) -> JobId {
+    fn begin(&mut self, model: Params, version: Version, head: Head, out: &mut Actions) -> JobId {
         let job = self.state.jobs.fresh();
         let steps = match (head.steps, Task::from(head.detail).part) {
             (0, 0) => self.config.steps,
@@ -213,7 +213,7 @@ impl Worker {
 
     /// What was done ahead of the server's answer, and that answer. If it is the round that the work was for, the update goes
     /// out at once, and the next job begins with what the answer has brought.
-    fn caught_up(&mut self, trained: Trained, round: Head, answer: Message, out: &mut Effects) {
+    fn caught_up(&mut self, trained: Trained, round: Head, answer: Message, out: &mut Actions) {
         self.state.phase = Phase::Idle;
         if answer.head.version == round.version {
             let head = answer.head;
@@ -231,7 +231,7 @@ impl Worker {
         self.state.around = trained.around.clone();
     }
 
-    fn trained(&mut self, trained: Trained, assignment: Head, out: &mut Effects) {
+    fn trained(&mut self, trained: Trained, assignment: Head, out: &mut Actions) {
         if let Some(collection) = &mut self.state.collection {
             collection.end();
         }
@@ -253,7 +253,7 @@ impl Worker {
     }
 
     /// A job has taken its time and its batches, and leaves nothing else.
-    fn fail(&mut self, steps: u64, assignment: Head, out: &mut Effects) {
+    fn fail(&mut self, steps: u64, assignment: Head, out: &mut Actions) {
         self.state.cursor += steps.max(1);
         let Head { version, detail, .. } = assignment;
         // A worker that streams has queued the model of this very round.
@@ -263,7 +263,7 @@ impl Worker {
     }
 
     /// The server has answered.
-    fn told(&mut self, message: &Message, out: &mut Effects) {
+    fn told(&mut self, message: &Message, out: &mut Actions) {
         // An answer to what was given up since says nothing about the present.
         let Phase::Asking(assignment) = self.state.phase else { return };
         if assignment.version != message.head.version {
@@ -280,7 +280,7 @@ impl Worker {
     }
 
     /// There is an update to send.
-    fn finished(&mut self, trained: Trained, assignment: Head, out: &mut Effects) {
+    fn finished(&mut self, trained: Trained, assignment: Head, out: &mut Actions) {
         self.state.clock += 1;
         let void = trained.skipped.is_some();
         let head = Head {
@@ -308,7 +308,7 @@ impl Worker {
         }
     }
 
-    fn push(&mut self, data: Data, head: Head, out: &mut Effects) {
+    fn push(&mut self, data: Data, head: Head, out: &mut Actions) {
         let message = Message::with(UPDATE, head, body_name(self.config.update), data);
         out.send(self.config.parent, message.and(std::mem::take(&mut self.state.around.beside)));
         // Who has kept no parameters of its own, since its first job was skipped, waits for the server's.
@@ -317,7 +317,7 @@ impl Worker {
     }
 
     /// Begins the next round before the server does. The answer that the last job had to wait for, if any, is news for it.
-    fn go_on(&mut self, done: Head, out: &mut Effects) {
+    fn go_on(&mut self, done: Head, out: &mut Actions) {
         let news = match self.state.queued.take() {
             Some(answer) if answer.head.version == done.version => answer.params().cloned(),
             Some(newer) => {
@@ -334,7 +334,7 @@ impl Worker {
     }
 
     /// Free again: takes the queued assignment, if there is one.
-    fn rest(&mut self, out: &mut Effects) {
+    fn rest(&mut self, out: &mut Actions) {
         self.state.phase = Phase::Idle;
         if let Some(message) = self.state.queued.take() {
             self.assigned(*message, out);
@@ -342,7 +342,7 @@ impl Worker {
     }
 
     /// Gives up work on this version or an older one; newer work was asked for after the cancellation.
-    fn cancelled(&mut self, version: Version, out: &mut Effects) {
+    fn cancelled(&mut self, version: Version, out: &mut Actions) {
         self.state.queued.take_if(|queued| queued.head.version <= version);
         let (Phase::Decoding(_, head)
         | Phase::Training(_, head)
@@ -359,14 +359,14 @@ impl Worker {
         }
     }
 
-    fn give_up(&mut self, out: &mut Effects) {
+    fn give_up(&mut self, out: &mut Actions) {
         self.state.so_far = None;
         if let Phase::Decoding(job, _)
         | Phase::Training(job, _)
         | Phase::Encoding(job, _)
         | Phase::Ahead(job, _) = self.state.phase
         {
-            out.push(Effect::Cancel { job, keep_partial: None });
+            out.push(Action::Cancel { job, keep_partial: None });
         }
     }
 }
@@ -403,7 +403,9 @@ pub fn body_name(kind: UpdateKind) -> &'static str {
 }
 
 impl Node for Worker {
-    fn on(&mut self, _: &Cx, event: Event, out: &mut Effects) {
+    crate::released_node_methods!();
+
+    fn act(&mut self, _: &Cx, event: Event, out: &mut Actions) {
         match event {
             Event::Received { message, .. } if message.kind == ASSIGN => self.assigned(message, out),
             Event::Received { message, .. } if message.kind == READY => {

@@ -13,7 +13,7 @@ use super::{PeerAlgorithm, PeerSetup, Piece, piece};
 use crate::node::backward::Backward;
 use crate::node::peer::PeerState;
 use crate::node::work::{Fold, FoldInput, Train, UpdateKind, Work};
-use crate::node::{Cx, Effect, Effects, Event, Folded, Node, NodeState, Outcome, Reason};
+use crate::node::{Action, Actions, Cx, End, Event, Folded, Node, NodeState, Outcome};
 use crate::policy::fold::{FoldRule, Sum};
 use crate::policy::optimizer::ServerOptimizer;
 use hcddl_domain::{Kind, Message, NodeId, OptionError, Params, Pick, Tables};
@@ -230,7 +230,7 @@ impl Peer {
         }
     }
 
-    fn begin(&mut self, out: &mut Effects) {
+    fn begin(&mut self, out: &mut Actions) {
         if self.rules.broadcast && self.state.round == 0 {
             self.state.phase = BROADCAST;
             self.state.parts = self.split(&self.state.model);
@@ -241,7 +241,7 @@ impl Peer {
         }
     }
 
-    fn train(&mut self, out: &mut Effects) {
+    fn train(&mut self, out: &mut Actions) {
         let state = &mut self.state;
         if !self.setup.slices.is_empty() {
             let (model, cursor) = (&state.model, state.cursor);
@@ -256,7 +256,7 @@ impl Peer {
     }
 
     /// Sends what is to be sent in the current phase.
-    fn send(&self, out: &mut Effects) {
+    fn send(&self, out: &mut Actions) {
         let phase = self.state.phase;
         let Some((to, parts)) = self.step(phase).and_then(|step| step.send) else { return };
         let kind = if phase >= BROADCAST { FIRST } else { CHUNK };
@@ -264,7 +264,7 @@ impl Peer {
         out.send(self.id(to), piece(kind, "chunk", self.state.round, place, self.join(&parts)));
     }
 
-    fn received(&mut self, from: NodeId, message: &Message, out: &mut Effects) {
+    fn received(&mut self, from: NodeId, message: &Message, out: &mut Actions) {
         let (round, step) = (message.head.version.0, Piece::from(message.head.detail).step);
         let phase = if message.kind == FIRST { BROADCAST.saturating_add(step) } else { step };
         let got = message.params().map_or(0, Params::len);
@@ -288,7 +288,7 @@ impl Peer {
     }
 
     /// Goes on as long as what the current step needs is there.
-    fn advance(&mut self, out: &mut Effects) {
+    fn advance(&mut self, out: &mut Actions) {
         while self.state.job.is_none() {
             if self.state.parts.is_empty() {
                 // The next bucket, if it is ready.
@@ -314,7 +314,7 @@ impl Peer {
         }
     }
 
-    fn next_step(&mut self, out: &mut Effects) {
+    fn next_step(&mut self, out: &mut Actions) {
         let before = self.bucket(self.state.phase);
         self.state.phase += 1;
         if self.state.phase < BROADCAST && self.bucket(self.state.phase) > before {
@@ -330,7 +330,7 @@ impl Peer {
     }
 
     /// All is combined: one step of the optimiser with what all have made, or the first peer's model is here.
-    fn combined(&mut self, out: &mut Effects) {
+    fn combined(&mut self, out: &mut Actions) {
         let vector = if self.state.phase >= BROADCAST {
             self.join(&(0..self.parts()))
         } else {
@@ -359,7 +359,7 @@ impl Peer {
     }
 
     /// More of the gradient is there.
-    fn backward(&mut self, outcome: Outcome, out: &mut Effects) {
+    fn backward(&mut self, outcome: Outcome, out: &mut Actions) {
         let state = &mut self.state;
         let Some(backward) = &mut state.buckets.backward else { return };
         let gradient = backward.done(outcome, &mut state.jobs, out);
@@ -377,7 +377,7 @@ impl Peer {
         }
     }
 
-    fn folded(&mut self, me: NodeId, folded: Folded, out: &mut Effects) {
+    fn folded(&mut self, me: NodeId, folded: Folded, out: &mut Actions) {
         let receive = self.step(self.state.phase).and_then(|step| step.receive);
         if let Some((_, parts, _)) = receive {
             let vector = folded.aggregate.expect("the combination was asked for");
@@ -396,10 +396,12 @@ impl Peer {
 }
 
 impl Node for Peer {
-    fn on(&mut self, cx: &Cx, event: Event, out: &mut Effects) {
+    crate::released_node_methods!();
+
+    fn act(&mut self, cx: &Cx, event: Event, out: &mut Actions) {
         self.me = if self.rules.exchange.around() { self.setup.position } else { cx.me.index() };
         match event {
-            Event::Start if self.setup.restarted => out.push(Effect::Finish(Reason::Failed(
+            Event::Start if self.setup.restarted => out.push(Action::Finish(End::failed(
                 "a peer of an all-reduce restarted: its partial sum is lost, so it cannot rejoin"
                     .to_owned(),
             ))),
@@ -424,7 +426,7 @@ impl Node for Peer {
                 Some(Outcome::Folded(folded)) => self.folded(cx.me, *folded, out),
                 _ => {}
             },
-            Event::Down(lost) if !self.state.idle => out.push(Effect::Finish(Reason::Failed(format!(
+            Event::Down(lost) if !self.state.idle => out.push(Action::Finish(End::failed(format!(
                 "{} is lost, and an all-reduce cannot continue without it; use d_psgd or a parameter server to tolerate failures",
                 self.setup.name(lost)
             )))),

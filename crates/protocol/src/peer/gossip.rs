@@ -9,7 +9,7 @@
 use super::{PATIENCE, PeerAlgorithm, PeerRow, PeerSetup, Piece, RECOLLECTION, StepSize, Training};
 use crate::node::peer::{PairState, PeerState};
 use crate::node::work::{Train, UpdateKind, Work};
-use crate::node::{Cx, Effect, Effects, Event, Node, NodeState, Outcome, Reason};
+use crate::node::{Action, Actions, Cx, End, Event, Node, NodeState, Outcome};
 use hcddl_domain::units::Duration;
 use hcddl_domain::{
     Choice, Data, Head, Kind, Message, NodeId, OptionError, Params, Span, Tables, Token, Version, options,
@@ -146,7 +146,7 @@ impl Peer {
         &mut self.state.pair
     }
 
-    fn train(&mut self, out: &mut Effects) {
+    fn train(&mut self, out: &mut Actions) {
         let kind = if self.setup.local_steps { UpdateKind::Delta } else { UpdateKind::Gradient };
         let opt = (self.state.opt.step > 0).then(|| self.state.opt.clone());
         let job = Train::new(self.state.model.clone(), self.setup.steps, kind);
@@ -160,7 +160,7 @@ impl Peer {
     }
 
     /// Does what can be done: one combination at a time, and none while the own model lies with somebody who was asked.
-    fn go_on(&mut self, cx: &Cx, out: &mut Effects) {
+    fn go_on(&mut self, cx: &Cx, out: &mut Actions) {
         while !self.state.idle && self.state.pair.sum.is_none() && self.state.pair.asked.is_none() {
             if std::mem::take(&mut self.pair().is_due) {
                 self.talk(cx, out);
@@ -175,7 +175,7 @@ impl Peer {
     }
 
     /// Begins a talk with a neighbour of this moment, drawn by lot.
-    fn talk(&mut self, cx: &Cx, out: &mut Effects) {
+    fn talk(&mut self, cx: &Cx, out: &mut Actions) {
         let neighbours = self.setup.neighbours_at(self.state.round).iter().map(|(neighbour, _)| *neighbour);
         let there: Vec<NodeId> = neighbours.filter(|n| !self.state.lost.contains(n)).collect();
         if there.is_empty() {
@@ -209,7 +209,7 @@ impl Peer {
     }
 
     /// Gives away half of the weight with the model.
-    fn give(&mut self, to: NodeId, out: &mut Effects) {
+    fn give(&mut self, to: NodeId, out: &mut Actions) {
         // Who gives and never gets would have no weight left in the end.
         if self.state.number < LIGHTEST {
             return;
@@ -219,7 +219,7 @@ impl Peer {
     }
 
     /// Answers somebody, or takes in what it gave.
-    fn serve(&mut self, from: NodeId, message: &Message, out: &mut Effects) {
+    fn serve(&mut self, from: NodeId, message: &Message, out: &mut Actions) {
         if message.kind == WISH {
             return self.give(from, out);
         }
@@ -240,7 +240,7 @@ impl Peer {
     }
 
     /// own x + others, and the own step if it is there.
-    fn combine(&mut self, others: Vec<(Params, f32)>, own: f32, of: Of, out: &mut Effects) {
+    fn combine(&mut self, others: Vec<(Params, f32)>, own: f32, of: Of, out: &mut Actions) {
         let step = self.step().filter(|_| of == Of::OwnStep);
         let mut terms = vec![(self.state.model.clone(), own)];
         terms.extend(others);
@@ -253,13 +253,13 @@ impl Peer {
     }
 
     /// The neighbour that was asked has answered: the mean, and the gradient of before.
-    fn answered(&mut self, from: NodeId, model: Params, out: &mut Effects) {
+    fn answered(&mut self, from: NodeId, model: Params, out: &mut Actions) {
         self.pair().asked = None;
         self.pair().met.push(from);
         self.combine(vec![(model, 0.5)], 0.5, Of::OwnStep, out);
     }
 
-    fn combined(&mut self, me: NodeId, model: Params, out: &mut Effects) {
+    fn combined(&mut self, me: NodeId, model: Params, out: &mut Actions) {
         self.pair().sum = None;
         self.state.model = model;
         if !std::mem::take(&mut self.pair().has_step) {
@@ -279,7 +279,7 @@ impl Peer {
     }
 
     /// Of a peer that has made all its steps: its model does not change any more, but slower ones still learn from it.
-    fn lend(&mut self, to: NodeId, asked: &Message, out: &mut Effects) {
+    fn lend(&mut self, to: NodeId, asked: &Message, out: &mut Actions) {
         if asked.kind == ASK {
             out.send(to, self.with_model(ANSWER));
         } else if asked.kind == WISH {
@@ -295,7 +295,7 @@ impl Peer {
         }
     }
 
-    fn refuse(&self, from: NodeId, message: &Message, out: &mut Effects) {
+    fn refuse(&self, from: NodeId, message: &Message, out: &mut Actions) {
         if message.kind == ASK {
             // With an empty tensor, so that it stays in order with the models: an ask that follows is another talk.
             out.send(
@@ -310,8 +310,8 @@ impl Peer {
     }
 
     /// A peer that was started again begins with this model, or with its own if that is nearly as new.
-    fn begin(&mut self, mut model: Params, mut round: u64, out: &mut Effects) {
-        out.push(Effect::ClearTimer(PATIENCE_TIMER));
+    fn begin(&mut self, mut model: Params, mut round: u64, out: &mut Actions) {
+        out.push(Action::ClearTimer(PATIENCE_TIMER));
         if let Some(memory) = self.state.recall(round, self.setup.peers) {
             (model, round) = (memory.model, memory.round);
             (self.state.opt, self.state.cursor) = (memory.opt, memory.cursor);
@@ -323,15 +323,15 @@ impl Peer {
         self.start(out);
     }
 
-    fn start(&mut self, out: &mut Effects) {
+    fn start(&mut self, out: &mut Actions) {
         if let Some(after) = self.rule.every {
-            out.push(Effect::SetTimer { after, token: TALK });
+            out.push(Action::SetTimer { after, token: TALK });
         }
         self.train(out);
     }
 
     /// Whether a message has the model that belongs to it; ends the run if not.
-    fn is_sound(&self, from: NodeId, message: &Message, out: &mut Effects) -> bool {
+    fn is_sound(&self, from: NodeId, message: &Message, out: &mut Actions) -> bool {
         let carries = [ASK, ANSWER, GIFT, LOAN, BACK, GIVEN].contains(&message.kind);
         let (got, expected) = (message.params().map_or(0, Params::len), self.state.model.len());
         let weight = weight_of(message);
@@ -344,7 +344,7 @@ impl Peer {
         false
     }
 
-    fn received(&mut self, from: NodeId, message: Message, out: &mut Effects) {
+    fn received(&mut self, from: NodeId, message: Message, out: &mut Actions) {
         if !self.is_sound(from, &message, out) {
             return;
         }
@@ -375,7 +375,7 @@ impl Peer {
         }
     }
 
-    fn done(&mut self, cx: &Cx, job: hcddl_domain::JobId, outcome: Outcome, out: &mut Effects) {
+    fn done(&mut self, cx: &Cx, job: hcddl_domain::JobId, outcome: Outcome, out: &mut Actions) {
         match outcome {
             Outcome::Folded(folded) if self.state.pair.sum == Some(job) => {
                 let model = folded.aggregate.expect("the combination was asked for");
@@ -396,22 +396,24 @@ impl Peer {
 }
 
 impl Node for Peer {
-    fn on(&mut self, cx: &Cx, event: Event, out: &mut Effects) {
+    crate::released_node_methods!();
+
+    fn act(&mut self, cx: &Cx, event: Event, out: &mut Actions) {
         match event {
             Event::Start if !self.state.idle => self.start(out),
-            Event::Start if !self.is_blank() => out.push(Effect::Finish(Reason::Rounds)),
+            Event::Start if !self.is_blank() => out.push(Action::Finish(End::Rounds)),
             Event::Start => {
                 for (neighbour, _) in &self.setup.neighbours {
                     out.send(*neighbour, Message::control(BLANK, Head::default()));
                 }
                 let after = if self.state.memory.is_some() { RECOLLECTION } else { PATIENCE };
-                out.push(Effect::SetTimer { after, token: PATIENCE_TIMER });
+                out.push(Action::SetTimer { after, token: PATIENCE_TIMER });
             }
             Event::Received { from, message } => self.received(from, message, out),
             Event::Done { job, outcome } => self.done(cx, job, outcome, out),
             Event::Timer(TALK) if !self.state.idle => {
                 self.pair().is_due = true;
-                out.push(Effect::SetTimer { after: self.rule.every.unwrap_or(PATIENCE), token: TALK });
+                out.push(Action::SetTimer { after: self.rule.every.unwrap_or(PATIENCE), token: TALK });
             }
             Event::Timer(PATIENCE_TIMER) if self.is_blank() => self.begin(self.setup.init.clone(), 0, out),
             Event::Down(neighbour) => {

@@ -8,7 +8,7 @@ use super::formula::{Formula, Links, Lot, MODEL, Round, Step};
 use super::{PeerSetup, Piece};
 use crate::node::peer::{Heard, PeerState};
 use crate::node::work::Work;
-use crate::node::{Cx, Effect, Effects, Event, Node, NodeState, Outcome, Reason};
+use crate::node::{Action, Actions, Cx, End, Event, Node, NodeState, Outcome};
 use hcddl_domain::{Body, Data, Head, Kind, Message, NodeId, Params, Seeds, Token, Version};
 use std::sync::Arc;
 
@@ -57,7 +57,7 @@ impl Peer {
     }
 
     /// Goes through the steps until one has to be waited for.
-    fn advance(&mut self, out: &mut Effects) {
+    fn advance(&mut self, out: &mut Actions) {
         while !self.state.idle && self.state.job.is_none() {
             match self.next() {
                 Step::Exchange { tensors, number, train } => {
@@ -110,7 +110,7 @@ impl Peer {
     }
 
     /// Tells the neighbours of this round; false while a codec is at work.
-    fn say(&mut self, tensors: Vec<Params>, number: f64, out: &mut Effects) -> bool {
+    fn say(&mut self, tensors: Vec<Params>, number: f64, out: &mut Actions) -> bool {
         if self.state.has_said {
             return true;
         }
@@ -133,7 +133,7 @@ impl Peer {
         true
     }
 
-    fn tell(&mut self, whom: impl Fn(NodeId, NodeId) -> bool, out: &mut Effects) {
+    fn tell(&mut self, whom: impl Fn(NodeId, NodeId) -> bool, out: &mut Actions) {
         for neighbour in self.links(self.state.round).told {
             if !self.state.lost.contains(&neighbour) && whom(self.lot.me, neighbour) {
                 out.send(neighbour, self.word());
@@ -187,7 +187,7 @@ impl Peer {
     }
 
     /// Takes what the neighbours of this round said, and decodes it; false as long as something is missing.
-    fn listen(&mut self, out: &mut Effects) -> bool {
+    fn listen(&mut self, out: &mut Actions) -> bool {
         if !self.state.has_heard && !self.open_mail() {
             return false;
         }
@@ -203,7 +203,7 @@ impl Peer {
     }
 
     /// Puts a decoded tensor in the place of the first coded one.
-    fn decoded(&mut self, tensor: Params, out: &mut Effects) {
+    fn decoded(&mut self, tensor: Params, out: &mut Actions) {
         let expected = self.state.model.len();
         for heard in &mut self.state.heard {
             if let Some(data) = heard.data.iter_mut().find(|data| matches!(data, Data::Coded(_))) {
@@ -217,7 +217,7 @@ impl Peer {
         }
     }
 
-    fn end(&mut self, number: f64, out: &mut Effects) {
+    fn end(&mut self, number: f64, out: &mut Actions) {
         let state = &mut self.state;
         let round = state.round;
         let senders: Vec<NodeId> = state.heard.iter().filter(|heard| !heard.own).map(|h| h.node).collect();
@@ -246,7 +246,7 @@ impl Peer {
     }
 
     /// What a neighbour said in a round, or the model that it gave: its tensors, if they are what was agreed.
-    fn checked(&self, from: NodeId, message: Message, out: &mut Effects) -> Option<Vec<Data>> {
+    fn checked(&self, from: NodeId, message: Message, out: &mut Actions) -> Option<Vec<Data>> {
         let expected = self.state.model.len();
         let count = if message.kind == GIVEN { 1 } else { self.formula.names().len() };
         let may_be_coded = message.kind == SAID && self.setup.codec.is_some();
@@ -268,7 +268,7 @@ impl Peer {
         Some(message.bodies.into_iter().map(|body| body.data).collect())
     }
 
-    fn received(&mut self, from: NodeId, message: Message, out: &mut Effects) {
+    fn received(&mut self, from: NodeId, message: Message, out: &mut Actions) {
         let (round, is_given) = (message.head.version.0, message.kind == GIVEN);
         let number = f64::from_bits(Piece::from(message.head.detail).step);
         let Some(data) = self.checked(from, message, out) else { return };
@@ -321,7 +321,7 @@ impl Peer {
         self.advance(out);
     }
 
-    fn done(&mut self, outcome: Outcome, out: &mut Effects) {
+    fn done(&mut self, outcome: Outcome, out: &mut Actions) {
         match outcome {
             Outcome::Trained(trained) => {
                 self.state.cursor += trained.steps;
@@ -353,11 +353,13 @@ impl Peer {
 }
 
 impl Node for Peer {
-    fn on(&mut self, cx: &Cx, event: Event, out: &mut Effects) {
+    crate::released_node_methods!();
+
+    fn act(&mut self, cx: &Cx, event: Event, out: &mut Actions) {
         self.lot = Lot { me: cx.me, seeds: cx.seeds };
         match event {
             Event::Start if !self.state.idle => self.advance(out),
-            Event::Start if !self.is_blank() => out.push(Effect::Finish(Reason::Rounds)),
+            Event::Start if !self.is_blank() => out.push(Action::Finish(End::Rounds)),
             Event::Start => {
                 for (neighbour, _) in &self.setup.neighbours {
                     out.send(*neighbour, Message::control(BLANK, Head::default()));

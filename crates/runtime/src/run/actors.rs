@@ -4,7 +4,7 @@
 use crate::run::RunError;
 use crate::run::carrier::Runner;
 use hcddl_domain::NodeId;
-use hcddl_protocol::node::{Cx, Effects, Event, Node, NodeState};
+use hcddl_protocol::node::{Actions, Cx, Event, Node, NodeState};
 use ractor::{Actor, ActorProcessingErr, ActorRef};
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 
@@ -15,7 +15,7 @@ use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 )]
 pub enum Call {
     /// Handle this event; the buffer comes back with the effects.
-    Handle(Cx, Event, Effects),
+    Handle(Cx, Event, Actions),
     /// Say everything you know.
     Save,
 }
@@ -25,7 +25,7 @@ impl ractor::Message for Call {}
 
 /// What it answers.
 pub enum Answer {
-    Effects(Effects),
+    Actions(Actions),
     State(Box<NodeState>),
     /// The actor is gone.
     Gone,
@@ -66,8 +66,8 @@ impl Actor for NodeActor {
     ) -> Result<(), ActorProcessingErr> {
         let answer = match call {
             Call::Handle(cx, event, mut effects) => {
-                state.node.on(&cx, event, &mut effects);
-                Answer::Effects(effects)
+                state.node.act(&cx, event, &mut effects);
+                Answer::Actions(effects)
             }
             Call::Save => Answer::State(Box::new(state.node.save())),
         };
@@ -113,12 +113,12 @@ impl Actors {
 }
 
 impl Runner for Actors {
-    fn hand(&mut self, cx: &Cx, event: Event, out: &mut Effects) {
+    fn hand(&mut self, cx: &Cx, event: Event, out: &mut Actions) {
         self.ask(cx.me, Call::Handle(*cx, event, std::mem::take(out)));
     }
 
-    async fn answer(&mut self, out: &mut Effects) -> Result<(), RunError> {
-        if let Some(Answer::Effects(effects)) = self.hear().await? {
+    async fn answer(&mut self, out: &mut Actions) -> Result<(), RunError> {
+        if let Some(Answer::Actions(effects)) = self.hear().await? {
             *out = effects;
         }
         Ok(())

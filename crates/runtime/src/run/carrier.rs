@@ -14,9 +14,8 @@ use hcddl_plan::plan::{NodePlan, Plan, Role};
 use hcddl_protocol::node::evaluation::Notice;
 use hcddl_protocol::node::job::JobSpec;
 use hcddl_protocol::node::kinds::{ACK, UPDATE};
-use hcddl_protocol::node::server::{PAUSED_S, PAUSES};
 use hcddl_protocol::node::work::{Outcome, Train, Trained};
-use hcddl_protocol::node::{Commit, Cx, Effect, Effects, Event, Node, NodeState, Reason};
+use hcddl_protocol::node::{Action, Actions, Commit, Cx, Event, Node, NodeState, Pause, Reason};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::vec::Drain;
@@ -29,9 +28,9 @@ use std::vec::Drain;
 )]
 pub trait Runner {
     /// Hands an event to a node. Its effects are in `out` after [`Runner::answer`].
-    fn hand(&mut self, cx: &Cx, event: Event, out: &mut Effects);
+    fn hand(&mut self, cx: &Cx, event: Event, out: &mut Actions);
     /// Waits for the node that was handed an event.
-    async fn answer(&mut self, out: &mut Effects) -> Result<(), RunError>;
+    async fn answer(&mut self, out: &mut Actions) -> Result<(), RunError>;
     /// Puts a node in its place, which must be empty.
     async fn place(&mut self, id: NodeId, node: Box<dyn Node>) -> Result<(), RunError>;
     /// Takes a node out, if it is there.
@@ -54,13 +53,13 @@ pub struct Direct {
 
 impl Runner for Direct {
     #[inline]
-    fn hand(&mut self, cx: &Cx, event: Event, out: &mut Effects) {
+    fn hand(&mut self, cx: &Cx, event: Event, out: &mut Actions) {
         if let Some(Some(node)) = self.nodes.get_mut(cx.me.index()) {
-            node.on(cx, event, out);
+            node.act(cx, event, out);
         }
     }
 
-    async fn answer(&mut self, _: &mut Effects) -> Result<(), RunError> {
+    async fn answer(&mut self, _: &mut Actions) -> Result<(), RunError> {
         Ok(())
     }
 
@@ -109,7 +108,7 @@ pub struct Core<'a, R> {
     pub counts_acks: bool,
     pub tracer: Option<Box<Tracer<'a>>>,
     /// One buffer serves all events.
-    effects: Effects,
+    effects: Actions,
     /// The incarnation and the sampling of each server.
     pub(super) servers: BTreeMap<NodeId, (u32, Cohorts)>,
 }
@@ -117,7 +116,7 @@ pub struct Core<'a, R> {
 impl<'a, R: Runner> Core<'a, R> {
     /// No nodes yet.
     pub fn new(plan: &'a Plan, factory: Factory<'a>, runner: R, tools: Tools) -> Self {
-        let (account, counted, effects) = (Account::new(plan), BTreeMap::new(), Effects::default());
+        let (account, counted, effects) = (Account::new(plan), BTreeMap::new(), Actions::default());
         Self {
             plan,
             factory,
@@ -258,7 +257,7 @@ pub trait Carrier<'a> {
     fn core(&mut self) -> &mut Core<'a, Self::Runner>;
 
     /// Looks at what a node wants before any of it is done.
-    fn look(&mut self, _now: Time, _node: NodeId, _effects: &[Effect]) {}
+    fn look(&mut self, _now: Time, _node: NodeId, _effects: &[Action]) {}
     /// Says what the user should know of the run.
     fn warn(&mut self, text: &str) {
         tracing::warn!("{text}");
@@ -302,7 +301,7 @@ pub trait Carrier<'a> {
             return Ok(());
         }
         if let Some(tracer) = &mut core.tracer {
-            tracer.effects(now, node, &effects.0);
+            tracer.actions(now, node, &effects.0);
         }
         self.look(now, node, &effects.0);
         let mut left = effects.0.drain(..);
@@ -319,47 +318,47 @@ pub trait Carrier<'a> {
         &mut self,
         now: Time,
         node: NodeId,
-        effects: &mut Drain<'_, Effect>,
+        effects: &mut Drain<'_, Action>,
     ) -> Option<Commit> {
         for effect in effects {
             match effect {
-                Effect::Run { job, work } => {
-                    let mut work = JobSpec::from(work);
-                    self.core().record_job(node, &mut work);
-                    self.core().account.job_started(now, node);
-                    self.start_job(now, node, job, work);
+                Action::Run { job, work } => self.begin_job(now, node, job, JobSpec::Work(work)),
+                Action::Evaluate { job, request } => {
+                    self.begin_job(now, node, job, JobSpec::Evaluate(request))
                 }
-                Effect::Cancel { job, keep_partial } => self.cancel_job(now, node, job, keep_partial),
-                Effect::Send { to, message } if to == node && Notice::is_in(&message) => {
-                    Notice::read(message)
-                        .into_iter()
-                        .for_each(|notice| self.note_evaluation(now, node, notice));
-                }
-                Effect::Send { to, mut message } => {
+                Action::Cancel { job, keep_partial } => self.cancel_job(now, node, job, keep_partial),
+                Action::Notify(notice) => self.note_evaluation(now, node, notice),
+                Action::Send { to, mut message } => {
                     hcddl_protocol::node::evaluation::insert_kept_model(&mut message, || self.kept_model());
                     self.core().sent(now, node, to, &message);
                     self.send(now, node, to, message);
                 }
-                Effect::SetTimer { after, token } => self.set_timer(now, node, after, token),
-                Effect::ClearTimer(token) => self.clear_timer(node, token),
-                Effect::Commit(commit) => return Some(commit),
-                Effect::Dropped { why, .. } => self.core().account.dropped(why),
-                Effect::Noticed { from, what } => {
+                Action::SetTimer { after, token } => self.set_timer(now, node, after, token),
+                Action::ClearTimer(token) => self.clear_timer(node, token),
+                Action::Commit(commit) => return Some(commit),
+                Action::Dropped { why, .. } => self.core().account.dropped(why),
+                Action::Noticed { from, what } => {
                     let core = self.core();
                     let (from, to) = (core.name(from), core.name(node));
                     if let Some(text) = core.account.noticed(from, to, what) {
                         self.warn(&text);
                     }
                 }
-                Effect::Record(metric) => {
-                    if [PAUSES, PAUSED_S].contains(&&*metric.name) {
-                        self.note_pause(now, node, metric.name == PAUSES);
-                    }
-                    self.core().account.counted(metric);
+                Action::Record(metric) => self.core().account.counted(metric),
+                Action::Pause(pause) => {
+                    self.note_pause(now, node, pause == Pause::Begins);
+                    self.core().account.counted(pause.metric());
                 }
-                Effect::Finish(reason) => self.finish(now, node, reason),
+                Action::Finish(end) => self.finish(now, node, end.into()),
             }
         }
         None
+    }
+
+    #[inline]
+    fn begin_job(&mut self, now: Time, node: NodeId, job: JobId, mut work: JobSpec) {
+        self.core().record_job(node, &mut work);
+        self.core().account.job_started(now, node);
+        self.start_job(now, node, job, work);
     }
 }

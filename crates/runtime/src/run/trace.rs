@@ -2,9 +2,10 @@
 
 use hcddl_domain::{JobId, Message, NodeId, Span, Time};
 use hcddl_plan::plan::Plan;
+use hcddl_protocol::node::job::Evaluate;
 use hcddl_protocol::node::trace::{is_on, short};
 use hcddl_protocol::node::work::Outcome;
-use hcddl_protocol::node::{Commit, Effect, Event};
+use hcddl_protocol::node::{Action, Commit, Event};
 use hcddl_protocol::node_event;
 use std::collections::BTreeMap;
 
@@ -107,16 +108,19 @@ impl<'a> Tracer<'a> {
         );
     }
 
+    fn begin(&mut self, now: Time, node: NodeId, job: JobId, kind: &'static str) {
+        self.jobs.insert((node, job), (now, kind));
+        node_event!("hcddl::job", DEBUG, self.name(node), now, kind = %kind, "begin");
+    }
+
     /// Messages are traced where they are counted.
     #[cold]
-    pub fn effects(&mut self, now: Time, node: NodeId, effects: &[Effect]) {
+    pub fn actions(&mut self, now: Time, node: NodeId, effects: &[Action]) {
         for effect in effects {
             match effect {
-                Effect::Run { job, work } => {
-                    self.jobs.insert((node, *job), (now, work.label()));
-                    node_event!("hcddl::job", DEBUG, self.name(node), now, kind = %work.label(), "begin");
-                }
-                Effect::Cancel { job, keep_partial: None } => {
+                Action::Run { job, work } => self.begin(now, node, *job, work.label()),
+                Action::Evaluate { job, .. } => self.begin(now, node, *job, Evaluate::LABEL),
+                Action::Cancel { job, keep_partial: None } => {
                     let (start, kind) = self.jobs.remove(&(node, *job)).unzip();
                     node_event!(
                         "hcddl::job",
@@ -128,7 +132,7 @@ impl<'a> Tracer<'a> {
                         "cancel"
                     );
                 }
-                Effect::Commit(commit) => self.commit(now, node, commit),
+                Action::Commit(commit) => self.commit(now, node, commit),
                 _ => {}
             }
         }

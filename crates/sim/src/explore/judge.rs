@@ -5,7 +5,7 @@ use super::laws::{At, Breach, LAWS, Law, Mail, World};
 use hcddl_domain::{NodeId, Time};
 use hcddl_plan::measure::outcome::{CommitRow, EvaluationRow, Observer, Progress, Summary, TimelineSpan};
 use hcddl_protocol::node::kinds::ACK;
-use hcddl_protocol::node::{Effect, Event, Reason};
+use hcddl_protocol::node::{Action, Event, Reason};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
@@ -145,17 +145,17 @@ impl Observer for Judge<'_> {
         }
     }
 
-    fn effects(&mut self, now: Time, node: NodeId, effects: &[Effect]) {
+    fn actions(&mut self, now: Time, node: NodeId, effects: &[Action]) {
         let at = At { now, node };
         self.read_journal();
         for effect in effects {
             match effect {
-                Effect::Send { to, message } => {
+                Action::Send { to, message } => {
                     if message.kind != ACK && self.mail.is_new(node, *to, message) {
                         self.ask(|law| law.sent(at, *to, message));
                     }
                 }
-                Effect::Commit(commit) => {
+                Action::Commit(commit) => {
                     self.commits += u64::from(self.world.is_root(node));
                     self.ask(|law| law.commit(at, commit));
                 }

@@ -7,14 +7,14 @@ use super::heap::Pending;
 use hcddl_cluster::net::Wanted;
 use hcddl_domain::NodeId;
 use hcddl_domain::cache::{prefetch, prefetch_behind};
-use hcddl_protocol::node::{Effect, Work};
+use hcddl_protocol::node::{Action, Work};
 use hcddl_runtime::run::carrier::Runner;
 
 /// Nodes of a run that is large: they take about 10 MB. In smaller ones looking ahead only costs instructions.
 const LARGE: usize = 4096;
 /// Events and transfers under way from which on it pays. Where a few of many nodes work at a time, it cost a tenth more.
 const BUSY: usize = 256;
-/// Effects of an event whose receivers are looked at.
+/// Actions of an event whose receivers are looked at.
 const RECEIVERS: usize = 16;
 
 impl<R: Runner> Conductor<'_, R> {
@@ -60,9 +60,9 @@ impl<R: Runner> Conductor<'_, R> {
 
     /// Before a node's effects: whom it sends to was not known earlier. Many of them are usually in a row, which the processor foresees.
     #[inline(never)]
-    pub(super) fn look_at_receivers(&self, effects: &[Effect]) {
+    pub(super) fn look_at_receivers(&self, effects: &[Action]) {
         let receivers = effects.iter().take(RECEIVERS).filter_map(|effect| match effect {
-            Effect::Send { to, .. } => Some(*to),
+            Action::Send { to, .. } => Some(*to),
             _ => None,
         });
         if self.looks_ahead() {
@@ -72,7 +72,7 @@ impl<R: Runner> Conductor<'_, R> {
         receivers.clone().for_each(|to| self.prefetch_tables(to));
         receivers.for_each(|to| self.prefetch_node(to));
         // Whose update is folded alone usually gets the next model.
-        if let [.., Effect::Run { work: Work::Fold(fold), .. }] = effects
+        if let [.., Action::Run { work: Work::Fold(fold), .. }] = effects
             && let [sender] = &fold.senders[..]
         {
             self.prefetch_tables(sender.node);

@@ -10,7 +10,7 @@ use hcddl_plan::measure::outcome::{CommitRow, SpanKind, TimelineSpan};
 use hcddl_protocol::node::evaluation::Notice;
 use hcddl_protocol::node::job::JobSpec;
 use hcddl_protocol::node::work::{Train, Work};
-use hcddl_protocol::node::{Commit, Effect, Reason};
+use hcddl_protocol::node::{Action, Commit, Reason};
 use hcddl_runtime::run::RunError;
 use hcddl_runtime::run::carrier::{Carrier, Core, Runner};
 use std::sync::Arc;
@@ -27,12 +27,12 @@ impl<'a, R: Runner> Carrier<'a> for Conductor<'a, R> {
         &mut self.core
     }
 
-    fn look(&mut self, now: Time, node: NodeId, effects: &[Effect]) {
+    fn look(&mut self, now: Time, node: NodeId, effects: &[Action]) {
         if self.is_large() {
             self.look_at_receivers(effects);
         }
         if self.observer.wants_events() {
-            self.observer.effects(now, node, effects);
+            self.observer.actions(now, node, effects);
         }
     }
 

@@ -2,7 +2,7 @@
 
 use hcddl_domain::NodeId;
 use hcddl_plan::measure::outcome::RunnerKind;
-use hcddl_protocol::node::{Cx, Effects, Event, Node, NodeState};
+use hcddl_protocol::node::{Actions, Cx, Event, Node, NodeState};
 use hcddl_runtime::run::RunError;
 use hcddl_runtime::run::actors::Actors;
 use hcddl_runtime::run::carrier::{Direct, Runner};
@@ -20,14 +20,14 @@ impl AnyRunner {
 
 impl Runner for AnyRunner {
     #[inline]
-    fn hand(&mut self, cx: &Cx, event: Event, out: &mut Effects) {
+    fn hand(&mut self, cx: &Cx, event: Event, out: &mut Actions) {
         match self {
             Self::Direct(runner) => runner.hand(cx, event, out),
             Self::Actors(runner) => runner.hand(cx, event, out),
         }
     }
 
-    async fn answer(&mut self, out: &mut Effects) -> Result<(), RunError> {
+    async fn answer(&mut self, out: &mut Actions) -> Result<(), RunError> {
         match self {
             Self::Direct(_) => Ok(()),
             Self::Actors(runner) => runner.answer(out).await,

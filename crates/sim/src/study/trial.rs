@@ -13,7 +13,7 @@ use hcddl_plan::measure::outcome::{CommitRow, EvaluationRow, Observer, Progress,
 use hcddl_plan::plan::{Plan, Target};
 use hcddl_plan::registry::Registry;
 use hcddl_plan::scenario::Source;
-use hcddl_protocol::node::Effect;
+use hcddl_protocol::node::Action;
 use hcddl_protocol::node::end::End;
 use hcddl_protocol::node::work::Work;
 use serde::{Deserialize, Serialize};
@@ -145,9 +145,9 @@ impl Observer for Pruner<'_> {
         self.check(row.bytes.unwrap_or(0) as f64, self.trial.bytes_max);
     }
 
-    fn effects(&mut self, now: Time, _: NodeId, effects: &[Effect]) {
+    fn actions(&mut self, now: Time, _: NodeId, effects: &[Action]) {
         for effect in effects {
-            if let Effect::Run { work: Work::Train(job), .. } = effect {
+            if let Action::Run { work: Work::Train(job), .. } = effect {
                 self.steps = self.steps.saturating_add(job.steps);
             }
         }

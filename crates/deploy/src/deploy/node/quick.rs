@@ -2,6 +2,7 @@
 
 use crate::deploy::trace::size_of;
 use hcddl_learn::Learner;
+use hcddl_protocol::node::Work;
 use hcddl_protocol::node::job::JobSpec;
 use std::collections::BTreeSet;
 use std::sync::{Mutex, PoisonError};
@@ -20,7 +21,7 @@ pub(super) struct QuickJobs(Mutex<BTreeSet<Kind>>);
 pub(super) fn kind(work: &JobSpec, learner: &dyn Learner) -> Option<Kind> {
     let has = learner.capabilities();
     let is_steady = has.description.is_some() && has.counted_work.is_none() && !has.has_slow_jobs;
-    (work.label() == "fold" || is_steady && work.training().is_some())
+    (matches!(work, JobSpec::Work(Work::Fold(_))) || is_steady && work.training().is_some())
         .then(|| (work.label(), size_of(&work.encoded())))
 }
 

@@ -1,6 +1,6 @@
 //! The messages of an evaluation.
 
-use crate::node::{Cx, Effect, Reason};
+use crate::node::Reason;
 use hcddl_domain::message::Body;
 use hcddl_domain::{Coded, Data, Detail, Head, Kind, Message, NodeId, Params, Version};
 use serde::{Deserialize, Serialize};
@@ -126,8 +126,8 @@ impl Request {
     }
 }
 
-/// What the root tells its carrier, as a message to itself. After a restart it repeats what is unfinished.
-#[derive(Debug)]
+/// What the root tells its carrier. After a restart it repeats what is unfinished.
+#[derive(Clone, Debug, PartialEq)]
 pub enum Notice {
     Asked(Version, Params),
     /// With the report of each site that answered.
@@ -138,12 +138,8 @@ pub enum Notice {
     TrainingEnded(Reason),
 }
 
-const ASKED: Kind = Kind::new("eval_asked");
-const ANSWERED: Kind = Kind::new("eval_answered");
-const ENDED: Kind = Kind::new("training_ended");
-
 impl Notice {
-    pub(super) fn of_reports(
+    pub(in crate::node) fn of_reports(
         version: Version,
         model: Option<Params>,
         reports: BTreeMap<NodeId, Coded>,
@@ -151,44 +147,6 @@ impl Notice {
         match model {
             Some(model) => Self::Answered(version, model, reports),
             None => Self::Baselines(version, reports),
-        }
-    }
-
-    pub(super) fn effect(self, cx: &Cx) -> Effect {
-        let (kind, version, model, reports) = match self {
-            Self::Asked(version, model) => (ASKED, version, Some(model), BTreeMap::new()),
-            Self::Answered(version, model, reports) => (ANSWERED, version, Some(model), reports),
-            Self::Baselines(version, reports) => (ANSWERED, version, None, reports),
-            Self::TrainingEnded(reason) => (ENDED, Version(reason.code()), None, BTreeMap::new()),
-        };
-        let mut message = Message::control(kind, Head { version, ..Head::default() }).and(model);
-        let body = |(site, report): (NodeId, Coded)| Body {
-            name: "report".into(),
-            data: Data::Coded(Coded { len: site.index(), ..report }),
-        };
-        message.bodies.extend(reports.into_iter().map(body));
-        Effect::Send { to: cx.me, message }
-    }
-
-    #[must_use]
-    pub fn is_in(message: &Message) -> bool {
-        [ASKED, ANSWERED, ENDED].contains(&message.kind)
-    }
-
-    #[must_use]
-    pub fn read(message: Message) -> Option<Self> {
-        let (version, model) = (message.head.version, message.params().cloned());
-        if message.kind == ASKED {
-            Some(Self::Asked(version, model?))
-        } else if message.kind == ENDED {
-            Reason::from_code(version.0).map(Self::TrainingEnded)
-        } else {
-            let reports = message.bodies.into_iter().filter_map(|body| coded(body.data));
-            Some(Self::of_reports(
-                version,
-                model,
-                reports.map(|report| (NodeId(report.len as u32), report)).collect(),
-            ))
         }
     }
 }

@@ -4,7 +4,7 @@ use super::OWN;
 use super::message::{Request, RequestId};
 use super::server::Routes;
 use crate::node::kinds::{ASSIGN, READY};
-use crate::node::{Effect, Effects};
+use crate::node::{Action, Actions};
 use hcddl_domain::{Coded, NodeId, Span, Time, Token};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -43,7 +43,7 @@ pub(super) struct Relay {
 
 impl Relay {
     /// Asks all sites. `out` holds what the wrapped node sends in this event.
-    pub fn ask(&mut self, now: Time, request: Request, out: &mut Effects) {
+    pub fn ask(&mut self, now: Time, request: Request, out: &mut Actions) {
         self.ask_the_rest(now, request, BTreeMap::new(), out);
     }
 
@@ -52,7 +52,7 @@ impl Relay {
         now: Time,
         request: Request,
         reports: BTreeMap<NodeId, Coded>,
-        out: &mut Effects,
+        out: &mut Actions,
     ) {
         self.flush(out);
         let waiting: BTreeSet<NodeId> =
@@ -61,7 +61,7 @@ impl Relay {
         let mut unasked: BTreeSet<NodeId> =
             children.filter(|child| !self.state.lost.contains_key(child)).collect();
         for effect in &mut out.0 {
-            let Effect::Send { to, message } = effect else { continue };
+            let Action::Send { to, message } = effect else { continue };
             if message.kind == READY && unasked.remove(to) {
                 self.state.pulling.insert(*to);
             } else if message.kind == ASSIGN && unasked.contains(to) && request.attach(message) {
@@ -79,11 +79,11 @@ impl Relay {
     }
 
     /// Sends the newest request along with the models that children have pulled.
-    pub fn serve_pulls(&mut self, out: &mut Effects) {
+    pub fn serve_pulls(&mut self, out: &mut Actions) {
         let Some(open) = self.state.open.back() else { return };
         let mut others = Vec::new();
         for effect in &mut out.0 {
-            if let Effect::Send { to, message } = effect
+            if let Action::Send { to, message } = effect
                 && message.kind == ASSIGN
                 && self.state.pulling.remove(to)
                 && !open.request.attach(message)
@@ -95,7 +95,7 @@ impl Relay {
     }
 
     /// Stops waiting for pulls.
-    pub fn flush(&mut self, out: &mut Effects) {
+    pub fn flush(&mut self, out: &mut Actions) {
         for child in std::mem::take(&mut self.state.pulling) {
             self.state.open.back().into_iter().for_each(|open| out.send(child, open.request.message()));
         }
@@ -106,7 +106,7 @@ impl Relay {
         &mut self,
         from: NodeId,
         (id, site, report): (RequestId, NodeId, Option<Coded>),
-        out: &mut Effects,
+        out: &mut Actions,
     ) {
         let Some(open) = self.state.open.iter_mut().find(|open| open.request.id == id) else { return };
         if self.routes.sites.get(&site) != Some(&from) || !open.waiting.remove(&site) {
@@ -126,20 +126,20 @@ impl Relay {
     }
 
     /// Repeats the requests that a failure has voided.
-    pub fn returned(&mut self, child: NodeId, out: &mut Effects) {
+    pub fn returned(&mut self, child: NodeId, out: &mut Actions) {
         self.state.lost.remove(&child);
         let is_owed =
             |open: &&Open| open.waiting.iter().any(|site| self.routes.sites.get(site) == Some(&child));
         self.state.open.iter().filter(is_owed).for_each(|open| out.send(child, open.request.message()));
     }
 
-    pub fn tick(&mut self, now: Time, out: &mut Effects) {
+    pub fn tick(&mut self, now: Time, out: &mut Actions) {
         self.state.is_ticking = false;
         self.expire(now, out);
     }
 
     /// Stops waiting for sites that are lost or too late.
-    fn expire(&mut self, now: Time, out: &mut Effects) {
+    fn expire(&mut self, now: Time, out: &mut Actions) {
         let mut expired = Vec::new();
         for open in self.state.open.iter().filter(|open| now >= open.deadline || !self.state.lost.is_empty())
         {
@@ -152,7 +152,7 @@ impl Relay {
         }
         expired.into_iter().for_each(|(child, answer)| self.answered(child, answer, out));
         if !self.state.open.is_empty() && !std::mem::replace(&mut self.state.is_ticking, true) {
-            out.push(Effect::SetTimer { after: TICK_EVERY, token: TICK });
+            out.push(Action::SetTimer { after: TICK_EVERY, token: TICK });
         }
     }
 }

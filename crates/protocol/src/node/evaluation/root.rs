@@ -4,7 +4,7 @@ use super::OWN;
 use super::message::{Notice, Request, RequestId};
 use super::relay::{Open, Relay};
 use super::schedule::Schedule;
-use crate::node::{Cx, Effect, Effects, Event, Metric, Reason};
+use crate::node::{Action, Actions, Cx, Event, Metric, Reason};
 use hcddl_domain::{Params, Span, Time, Token, Version};
 use serde::{Deserialize, Serialize};
 use std::collections::VecDeque;
@@ -58,13 +58,14 @@ impl Root {
     }
 
     /// Does what the first event of an incarnation requires.
-    pub fn begin(&mut self, cx: &Cx, relay: &mut Relay, out: &mut Effects) {
+    pub fn begin(&mut self, cx: &Cx, relay: &mut Relay, out: &mut Actions) {
         let Some(inherited) = self.state.inherited.take() else { return };
-        out.0.extend(self.state.ending.clone().map(|reason| Notice::TrainingEnded(reason).effect(cx)));
+        out.0.extend(self.state.ending.clone().map(|reason| Action::Notify(Notice::TrainingEnded(reason))));
         for Open { mut request, reports, .. } in inherited {
             request.id.incarnation = self.config.incarnation;
-            out.0
-                .extend(request.evaluated().map(|model| Notice::Asked(request.id.version, model).effect(cx)));
+            out.0.extend(
+                request.evaluated().map(|model| Action::Notify(Notice::Asked(request.id.version, model))),
+            );
             relay.ask_the_rest(cx.now, request, reports, out);
         }
         if self.config.schedule.at_start && matches!(self.state.unevaluated, Some((Version(0), _))) {
@@ -73,23 +74,23 @@ impl Root {
     }
 
     /// Asks about the newest model. The carrier hears of it before the effect at `position`, and so counts its cost up to there.
-    fn ask(&mut self, cx: &Cx, position: usize, relay: &mut Relay, out: &mut Effects) {
+    fn ask(&mut self, cx: &Cx, position: usize, relay: &mut Relay, out: &mut Actions) {
         let Some((version, model)) = self.state.unevaluated.take() else { return };
-        out.0.insert(position, Notice::Asked(version, model.clone()).effect(cx));
+        out.0.insert(position, Action::Notify(Notice::Asked(version, model.clone())));
         let id = RequestId { incarnation: self.config.incarnation, version, is_baseline: false };
         relay.ask(cx.now, Request { id, model: Some(model) }, out);
     }
 
     /// Follows the commits and the end among the wrapped node's effects.
-    pub fn watch(&mut self, cx: &Cx, relay: &mut Relay, out: &mut Effects) {
+    pub fn watch(&mut self, cx: &Cx, relay: &mut Relay, out: &mut Actions) {
         let end = out
             .0
-            .extract_if(.., |effect| matches!(effect, Effect::Finish(reason) if reason.is_complete()))
+            .extract_if(.., |effect| matches!(effect, Action::Finish(reason) if reason.is_complete()))
             .last();
         let mut position = 0;
         while let Some(effect) = out.0.get(position) {
             position += 1;
-            let Effect::Commit(commit) = effect else { continue };
+            let Action::Commit(commit) = effect else { continue };
             // Where several servers hold the model, it is not put together for every version.
             if commit.model.is_empty() {
                 continue;
@@ -101,15 +102,15 @@ impl Root {
             if self.config.schedule.never_skips || !self.is_full(relay) || end.is_some() {
                 self.ask(cx, position, relay, out);
             } else {
-                out.push(Effect::Record(Metric { name: Schedule::SKIPPED.into(), value: 1.0 }));
+                out.push(Action::Record(Metric { name: Schedule::SKIPPED.into(), value: 1.0 }));
             }
         }
-        if let Some(Effect::Finish(reason)) = end {
-            self.end_training(cx, reason, relay, out);
+        if let Some(Action::Finish(end)) = end {
+            self.end_training(cx, end.into(), relay, out);
         }
     }
 
-    pub fn end_training(&mut self, cx: &Cx, reason: Reason, relay: &mut Relay, out: &mut Effects) {
+    pub fn end_training(&mut self, cx: &Cx, reason: Reason, relay: &mut Relay, out: &mut Actions) {
         if reason == Reason::Target {
             // The run's result is the version that was just reported.
             relay.state.open.retain(|open| open.request.id.is_baseline);
@@ -118,29 +119,33 @@ impl Root {
             return;
         }
         self.state.ending = Some(reason.clone());
-        out.push(Notice::TrainingEnded(reason).effect(cx));
+        out.push(Action::Notify(Notice::TrainingEnded(reason)));
         relay.flush(out);
         self.ask(cx, out.0.len(), relay, out);
     }
 
     /// Hands finished evaluations to the carrier in order, and ends the run after the last.
-    pub fn advance(&mut self, cx: &Cx, relay: &mut Relay, out: &mut Effects) {
+    pub fn advance(&mut self, cx: &Cx, relay: &mut Relay, out: &mut Actions) {
         while !self.state.is_being_judged
             && relay.state.open.front().is_none_or(|open| open.waiting.is_empty())
         {
             if let Some(Open { request, reports, .. }) = relay.state.open.pop_front() {
                 self.state.reported = request.id.version;
                 self.state.reported_model = request.evaluated().filter(|_| self.config.pairs_baselines);
-                out.push(Notice::of_reports(request.id.version, request.evaluated(), reports).effect(cx));
+                out.push(Action::Notify(Notice::of_reports(
+                    request.id.version,
+                    request.evaluated(),
+                    reports,
+                )));
                 self.state.is_being_judged = self.config.has_target;
                 out.0.extend(
-                    self.config.has_target.then_some(Effect::SetTimer { after: Span(1), token: JUDGED }),
+                    self.config.has_target.then_some(Action::SetTimer { after: Span(1), token: JUDGED }),
                 );
                 continue;
             }
             let Some(reason) = self.state.ending.clone() else { return };
             if !self.config.has_baselines || std::mem::replace(&mut self.state.has_asked_baselines, true) {
-                return out.push(Effect::Finish(reason));
+                return out.push(Action::Finish((&reason).into()));
             }
             let id = RequestId {
                 incarnation: self.config.incarnation,

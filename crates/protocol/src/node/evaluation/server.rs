@@ -5,7 +5,7 @@ use super::relay::{Relay, RelayState, TICK};
 use super::root::{JUDGED, Root, RootConfig, RootState};
 use super::{EvaluationState, OWN};
 use crate::node::kinds::UPDATE;
-use crate::node::{Cx, Effects, Event, Node, NodeState};
+use crate::node::{Actions, Cx, Event, Node, NodeState};
 use hcddl_domain::{NodeId, Params, Time, Token, Version};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -79,14 +79,14 @@ impl EvaluatingServer {
     }
 
     /// Gives an event to the wrapped node, and sends a request of the parent along with its effects.
-    fn pass(&mut self, cx: &Cx, event: Option<Event>, request: Option<Request>, out: &mut Effects) {
-        let mut effects = Effects::default();
+    fn pass(&mut self, cx: &Cx, event: Option<Event>, request: Option<Request>, out: &mut Actions) {
+        let mut effects = Actions::default();
         match (event, &mut self.root) {
             (Some(event), Some(Root { state: state @ RootState { ending: Some(_), .. }, .. })) => {
                 state.unread_updates +=
                     u64::from(matches!(event, Event::Received { message, .. } if message.kind == UPDATE));
             }
-            (Some(event), _) => self.inner.on(cx, event, &mut effects),
+            (Some(event), _) => self.inner.act(cx, event, &mut effects),
             (None, _) => {}
         }
         self.relay.serve_pulls(&mut effects);
@@ -100,7 +100,7 @@ impl EvaluatingServer {
         out.0.append(&mut effects.0);
     }
 
-    fn route(&mut self, cx: &Cx, event: Event, out: &mut Effects) {
+    fn route(&mut self, cx: &Cx, event: Event, out: &mut Actions) {
         match event {
             Event::Down(node) => self.relay.lost(node, cx.now),
             Event::Up(node) => self.relay.returned(node, out),
@@ -129,10 +129,12 @@ impl EvaluatingServer {
 }
 
 impl Node for EvaluatingServer {
-    fn on(&mut self, cx: &Cx, event: Event, out: &mut Effects) {
+    crate::released_node_methods!();
+
+    fn act(&mut self, cx: &Cx, event: Event, out: &mut Actions) {
         match (&mut self.root, event) {
             (Some(root), Event::Timer(ENABLE)) => return root.config.is_dormant = false,
-            (Some(root), event) if root.config.is_dormant => return self.inner.on(cx, event, out),
+            (Some(root), event) if root.config.is_dormant => return self.inner.act(cx, event, out),
             (_, event) => self.route(cx, event, out),
         }
         while let Some(root) = &mut self.root {

@@ -2,7 +2,7 @@
 
 use super::message::{Request, coded};
 use super::{Evaluate, EvaluationState, OWN};
-use crate::node::{Cx, Effects, Event, Node, NodeState, Outcome};
+use crate::node::{Action, Actions, Cx, Event, Node, NodeState, Outcome};
 use hcddl_domain::digest::of_values;
 use hcddl_domain::{Coded, JobId, NodeId, Version};
 use serde::{Deserialize, Serialize};
@@ -44,7 +44,7 @@ impl EvaluatingSite {
         Some((request.id.version, of_values(values).0 as u64))
     }
 
-    fn enqueue(&mut self, cx: &Cx, request: Request, out: &mut Effects) {
+    fn enqueue(&mut self, cx: &Cx, request: Request, out: &mut Actions) {
         let queue = &mut self.state.queue;
         if queue.iter().any(|known| known.id == request.id) {
             return;
@@ -57,24 +57,24 @@ impl EvaluatingSite {
         }
     }
 
-    fn start_next(&mut self, cx: &Cx, out: &mut Effects) {
+    fn start_next(&mut self, cx: &Cx, out: &mut Actions) {
         while let Some(request) = self.state.queue.front() {
             let key = self.key(request);
             let Some((_, answer)) = self.state.answers.iter().find(|(known, _)| Some(*known) == key) else {
                 self.state.jobs += 1;
-                let job = Evaluate {
+                let request = Evaluate {
                     version: request.id.version,
                     is_baseline: request.id.is_baseline,
                     model: request.model.clone(),
                 };
-                return out.run(JobId(OWN | self.state.jobs), job.into());
+                return out.push(Action::Evaluate { job: JobId(OWN | self.state.jobs), request });
             };
             out.send(self.parent, request.id.result(cx.me, answer.clone()));
             self.state.queue.pop_front();
         }
     }
 
-    fn answer(&mut self, cx: &Cx, report: Option<Coded>, out: &mut Effects) {
+    fn answer(&mut self, cx: &Cx, report: Option<Coded>, out: &mut Actions) {
         let Some(request) = self.state.queue.pop_front() else { return };
         self.state.answers.extend(self.key(&request).map(|key| (key, report.clone())));
         if self.state.answers.len() > REQUESTS_MAX {
@@ -86,12 +86,14 @@ impl EvaluatingSite {
 }
 
 impl Node for EvaluatingSite {
-    fn on(&mut self, cx: &Cx, event: Event, out: &mut Effects) {
+    crate::released_node_methods!();
+
+    fn act(&mut self, cx: &Cx, event: Event, out: &mut Actions) {
         match event {
             Event::Received { from, message } if from == self.parent => {
                 let (request, rest) = Request::split(message);
                 if let Some(message) = rest {
-                    self.inner.on(cx, Event::Received { from, message }, out);
+                    self.inner.act(cx, Event::Received { from, message }, out);
                 }
                 if let Some(request) = request {
                     self.enqueue(cx, request, out);
@@ -100,7 +102,7 @@ impl Node for EvaluatingSite {
             Event::Done { job, outcome: Outcome::Encoded { data, .. } } if job.0 == OWN | self.state.jobs => {
                 self.answer(cx, coded(data), out);
             }
-            event => self.inner.on(cx, event, out),
+            event => self.inner.act(cx, event, out),
         }
     }
 

@@ -2,7 +2,7 @@
 
 use super::{Cut, JOB_BIT, PART_MODEL, PART_UPDATE, PartsState, gift};
 use crate::node::kinds::{ASSIGN, CANCEL, UPDATE};
-use crate::node::{Cx, Effect, Effects, Event, Node, NodeState, Outcome, Work};
+use crate::node::{Action, Actions, Cx, Event, Node, NodeState, Outcome, Work};
 use hcddl_domain::{Body, Data, Head, JobId, Message, NodeId, Params, Progress, Version};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -66,12 +66,12 @@ impl Divided {
         JobId(JOB_BIT | self.state.jobs)
     }
 
-    fn pass_on(&mut self, cx: &Cx, event: Event, out: &mut Effects) {
-        let mut effects = Effects::default();
-        self.inner.on(cx, event, &mut effects);
+    fn pass_on(&mut self, cx: &Cx, event: Event, out: &mut Actions) {
+        let mut effects = Actions::default();
+        self.inner.act(cx, event, &mut effects);
         for effect in effects.0 {
             match effect {
-                Effect::Send { to, message } if to == self.config.servers[0] && message.kind == UPDATE => {
+                Action::Send { to, message } if to == self.config.servers[0] && message.kind == UPDATE => {
                     self.divide(&message, out);
                 }
                 other => out.push(other),
@@ -80,7 +80,7 @@ impl Divided {
     }
 
     /// Sends each server its part of an update.
-    fn divide(&mut self, update: &Message, out: &mut Effects) {
+    fn divide(&mut self, update: &Message, out: &mut Actions) {
         self.state.sent += 1;
         let head = Head { root: Version(self.state.sent), ..update.head };
         for (place, server) in self.config.servers.clone().into_iter().enumerate() {
@@ -98,7 +98,7 @@ impl Divided {
     }
 
     /// Codes the first tensor of a message, if there is a codec, and sends it.
-    fn send(&mut self, server: NodeId, place: usize, message: Message, out: &mut Effects) {
+    fn send(&mut self, server: NodeId, place: usize, message: Message, out: &mut Actions) {
         let codec = self.config.codecs_up.as_ref().map(|codecs| codecs[place]);
         // A void update is not coded: what its codec has held back must not get lost with it.
         match (codec.filter(|_| message.head.steps > 0), message.params().cloned()) {
@@ -114,7 +114,7 @@ impl Divided {
     }
 
     /// A part has come, decoded or not.
-    fn came(&mut self, cx: &Cx, (server, place): (NodeId, usize), message: Message, out: &mut Effects) {
+    fn came(&mut self, cx: &Cx, (server, place): (NodeId, usize), message: Message, out: &mut Actions) {
         // A server that was lost gives again what may have been got.
         let before = self.state.came.get(&server).map_or(self.state.whole, |part| gift(&part.head));
         if gift(&message.head) <= before.max(self.state.whole) {
@@ -134,7 +134,7 @@ impl Divided {
     }
 
     /// A part is there; if it was the last one that was missing, so is a model.
-    fn has(&mut self, cx: &Cx, server: NodeId, message: Message, out: &mut Effects) {
+    fn has(&mut self, cx: &Cx, server: NodeId, message: Message, out: &mut Actions) {
         let gift = gift(&message.head);
         self.state.came.insert(server, message);
         let belongs = |server: &NodeId| {
@@ -158,7 +158,7 @@ impl Divided {
         self.pass_on(cx, Event::Received { from, message }, out);
     }
 
-    fn done(&mut self, cx: &Cx, job: JobId, outcome: Outcome, out: &mut Effects) {
+    fn done(&mut self, cx: &Cx, job: JobId, outcome: Outcome, out: &mut Actions) {
         match outcome {
             Outcome::Decoded(part) => {
                 let Some((server, mut message)) = self.state.decoding.remove(&job) else { return };
@@ -177,7 +177,9 @@ impl Divided {
 }
 
 impl Node for Divided {
-    fn on(&mut self, cx: &Cx, event: Event, out: &mut Effects) {
+    crate::released_node_methods!();
+
+    fn act(&mut self, cx: &Cx, event: Event, out: &mut Actions) {
         let lead = self.config.servers[0];
         match event {
             Event::Received { from, message } if message.kind == ASSIGN || message.kind == PART_MODEL => {

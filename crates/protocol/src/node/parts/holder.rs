@@ -3,7 +3,7 @@
 use super::{Chosen, DECIDED, Decision, GOT, PART, PART_MODEL, PART_UPDATE, Wanted, decisions, update_name};
 use crate::attack::Lie;
 use crate::node::work::{Fold, FoldInput, Folded, OptState, UpdateKind, Work};
-use crate::node::{Commit, Cx, Effect, Effects, Event, Jobs, Node, NodeState, Outcome};
+use crate::node::{Action, Actions, Commit, Cx, Event, Jobs, Node, NodeState, Outcome};
 use crate::policy::fold::{Counting, Demands, FoldRule, Liars, Sender};
 use crate::policy::optimizer::ServerOptimizer;
 use hcddl_domain::{Data, Head, JobId, Message, NodeId, Params, Strange, Version};
@@ -129,7 +129,7 @@ impl Holder {
     }
 
     /// Does what can be done by now.
-    fn advance(&mut self, out: &mut Effects) {
+    fn advance(&mut self, out: &mut Actions) {
         while self.state.folding.is_none() {
             let is_done = match self.state.decided.front().cloned() {
                 None => return,
@@ -144,7 +144,7 @@ impl Holder {
                 Some(Decision::GoOn(version)) => {
                     if version > self.state.version {
                         // Too long away: what made these versions is not known any more.
-                        out.push(Effect::Noticed { from: self.config.lead, what: Strange::Missing });
+                        out.push(Action::Noticed { from: self.config.lead, what: Strange::Missing });
                         self.reach(version, out);
                     } else {
                         self.bring(out);
@@ -160,14 +160,14 @@ impl Holder {
     }
 
     /// Folds these updates, or says that one of them is still to come.
-    fn fold(&mut self, version: Version, chosen: &[Chosen], out: &mut Effects) -> bool {
+    fn fold(&mut self, version: Version, chosen: &[Chosen], out: &mut Actions) -> bool {
         if chosen.iter().any(|one| self.is_to_come(one)) {
             return false;
         }
         let (mut inputs, mut senders) = (Vec::new(), Vec::new());
         for (one, update) in chosen.iter().zip(self.take(chosen)) {
             let Some(update) = update else {
-                out.push(Effect::Noticed { from: one.from.node, what: Strange::Missing });
+                out.push(Action::Noticed { from: one.from.node, what: Strange::Missing });
                 continue;
             };
             let Update { tensor: Some(tensor), snapshot } = update else { continue };
@@ -215,9 +215,9 @@ impl Holder {
         taken
     }
 
-    fn folded(&mut self, version: Version, senders: &[NodeId], folded: Folded, out: &mut Effects) {
+    fn folded(&mut self, version: Version, senders: &[NodeId], folded: Folded, out: &mut Actions) {
         for (place, what) in &folded.strange {
-            out.push(Effect::Noticed { from: senders[*place], what: *what });
+            out.push(Action::Noticed { from: senders[*place], what: *what });
         }
         (self.state.model, self.state.opt) = (folded.model, folded.opt);
         self.reach(version, out);
@@ -225,7 +225,7 @@ impl Holder {
     }
 
     /// A version is there.
-    fn reach(&mut self, version: Version, out: &mut Effects) {
+    fn reach(&mut self, version: Version, out: &mut Actions) {
         let model = self.state.model.clone();
         (self.state.version, self.state.encoded) = (version, None);
         if self.config.wanted.is_wanted(version) {
@@ -233,10 +233,10 @@ impl Holder {
             self.bring(out);
         }
         // Who contributed is in the first server's commit.
-        out.push(Effect::Commit(Commit { version, contributors: Vec::new(), model }));
+        out.push(Action::Commit(Commit { version, contributors: Vec::new(), model }));
     }
 
-    fn bring(&self, out: &mut Effects) {
+    fn bring(&self, out: &mut Actions) {
         if let Some((version, part)) = &self.state.brought {
             let head = Head { version: *version, ..Head::default() };
             out.send(self.config.lead, Message::with(PART, head, "model", Data::Dense(part.clone())));
@@ -244,7 +244,7 @@ impl Holder {
     }
 
     /// Sends a child the part, unless that has to be coded first, or it is an old one and another is to follow.
-    fn give(&mut self, child: NodeId, head: Head, out: &mut Effects) -> bool {
+    fn give(&mut self, child: NodeId, head: Head, out: &mut Actions) -> bool {
         let is_due = |decision: &Decision| matches!(decision, Decision::Give(to, _) if *to == child);
         if self.state.version > head.version && self.state.decided.iter().skip(1).any(is_due) {
             return true;
@@ -271,10 +271,10 @@ impl Holder {
     }
 
     /// A part of an update is there and decoded.
-    fn got(&mut self, from: NodeId, name: Name, tensor: Params, out: &mut Effects) {
+    fn got(&mut self, from: NodeId, name: Name, tensor: Params, out: &mut Actions) {
         let fits = tensor.len() == self.state.model.len();
         if !fits {
-            out.push(Effect::Noticed { from, what: Strange::Length(tensor.len()) });
+            out.push(Action::Noticed { from, what: Strange::Length(tensor.len()) });
         }
         let snapshot = self.state.snapshots.get(&from).cloned();
         let updates = self.state.updates.entry(from).or_default();
@@ -285,7 +285,7 @@ impl Holder {
         self.advance(out);
     }
 
-    fn heard(&mut self, from: NodeId, message: Message, out: &mut Effects) {
+    fn heard(&mut self, from: NodeId, message: Message, out: &mut Actions) {
         if from == self.config.lead && message.kind == DECIDED {
             let decisions = decisions(&message);
             if let Some(Decision::Start(_) | Decision::GoOn(_)) = decisions.first() {
@@ -323,7 +323,7 @@ impl Holder {
         }
     }
 
-    fn done(&mut self, job: JobId, outcome: Outcome, out: &mut Effects) {
+    fn done(&mut self, job: JobId, outcome: Outcome, out: &mut Actions) {
         match outcome {
             Outcome::Folded(folded) => {
                 let folding = self.state.folding.take_if(|(mine, ..)| *mine == job);
@@ -344,13 +344,13 @@ impl Holder {
         }
     }
 
-    fn lost(&mut self, child: NodeId, out: &mut Effects) {
+    fn lost(&mut self, child: NodeId, out: &mut Actions) {
         self.state.silent.insert(child);
         self.advance(out);
     }
 
     /// What a child was given last may have got lost with the connection.
-    fn back(&mut self, child: NodeId, out: &mut Effects) {
+    fn back(&mut self, child: NodeId, out: &mut Actions) {
         let is_due = |decision: &Decision| matches!(decision, Decision::Give(to, _) if *to == child);
         if let Some(head) = self.state.given.get(&child)
             && !self.state.decided.iter().any(is_due)
@@ -362,7 +362,9 @@ impl Holder {
 }
 
 impl Node for Holder {
-    fn on(&mut self, _: &Cx, event: Event, out: &mut Effects) {
+    crate::released_node_methods!();
+
+    fn act(&mut self, _: &Cx, event: Event, out: &mut Actions) {
         match event {
             Event::Received { from, message } => self.heard(from, message, out),
             Event::Done { job, outcome } => self.done(job, outcome, out),

@@ -6,7 +6,7 @@
 
 use super::{GOT, PART_MODEL, PART_UPDATE, gift};
 use crate::node::kinds::{ASSIGN, CANCEL, PULL, READY, UPDATE};
-use crate::node::{Cx, Effect, Effects, Event, Jobs, Node, NodeState, Outcome, Work};
+use crate::node::{Action, Actions, Cx, Event, Jobs, Node, NodeState, Outcome, Work};
 use hcddl_domain::work::{Passed, SliceMade, SliceStep, SliceWay, Trained};
 use hcddl_domain::{Data, Head, JobId, Message, NodeId, Params, Progress, Version};
 use serde::{Deserialize, Serialize};
@@ -166,7 +166,7 @@ impl Layered {
     }
 
     /// Begins a step, or its next slice, if what it needs is there.
-    fn advance(&mut self, out: &mut Effects) {
+    fn advance(&mut self, out: &mut Actions) {
         loop {
             let slice = match &self.state.step {
                 Some(step) if step.job.is_some() => return,
@@ -208,7 +208,7 @@ impl Layered {
     }
 
     /// Goes through a slice.
-    fn go(&mut self, slice: usize, way: SliceWay, out: &mut Effects) {
+    fn go(&mut self, slice: usize, way: SliceWay, out: &mut Actions) {
         let (cursor, job) = (self.state.cursor, self.state.jobs.fresh());
         let Some(step) = &mut self.state.step else { return };
         step.job = Some(job);
@@ -218,7 +218,7 @@ impl Layered {
     }
 
     /// Sends each server its part of the gradient, as far as that is there.
-    fn send(&mut self, slice: usize, gradient: Params, out: &mut Effects) {
+    fn send(&mut self, slice: usize, gradient: Params, out: &mut Actions) {
         let Some(step) = &mut self.state.step else { return };
         step.gradients.push(gradient);
         let ready = self.config.slices[slice].start;
@@ -248,7 +248,7 @@ impl Layered {
     }
 
     /// Sends the next part, if the line is free.
-    fn dispatch(&mut self, out: &mut Effects) {
+    fn dispatch(&mut self, out: &mut Actions) {
         while self.state.on_way.len() < self.config.at_once()
             && let Some(((_, place), message)) = self.state.queue.pop_first()
         {
@@ -259,7 +259,7 @@ impl Layered {
     }
 
     /// A part has come to its server, or never will.
-    fn arrived(&mut self, is_it: impl Fn(usize) -> bool, out: &mut Effects) {
+    fn arrived(&mut self, is_it: impl Fn(usize) -> bool, out: &mut Actions) {
         let before = self.state.on_way.len();
         self.state.on_way.retain(|place| !is_it(*place));
         if self.state.on_way.len() < before {
@@ -267,7 +267,7 @@ impl Layered {
         }
     }
 
-    fn done(&mut self, job: JobId, outcome: Outcome, out: &mut Effects) {
+    fn done(&mut self, job: JobId, outcome: Outcome, out: &mut Actions) {
         let Some(step) = self.state.step.as_mut().filter(|step| step.job == Some(job)) else { return };
         step.job = None;
         match outcome {
@@ -301,7 +301,7 @@ impl Layered {
     }
 
     /// Goes on with the slice below the last one that is left.
-    fn back(&mut self, slope: Params, out: &mut Effects) {
+    fn back(&mut self, slope: Params, out: &mut Actions) {
         let Some(step) = &mut self.state.step else { return };
         step.params.pop();
         let Some(slice) = step.params.len().checked_sub(1) else { return };
@@ -310,17 +310,19 @@ impl Layered {
     }
 
     /// Ends the step, unless a part of its gradient is out: the first server may fold that, and the others then wait for theirs.
-    fn give_up(&mut self, out: &mut Effects) -> bool {
+    fn give_up(&mut self, out: &mut Actions) -> bool {
         let step = self.state.step.take_if(|step| step.unsent == self.config.parts.len());
         if let Some(job) = step.as_ref().and_then(|step| step.job) {
-            out.push(Effect::Cancel { job, keep_partial: None });
+            out.push(Action::Cancel { job, keep_partial: None });
         }
         step.is_some()
     }
 }
 
 impl Node for Layered {
-    fn on(&mut self, _: &Cx, event: Event, out: &mut Effects) {
+    crate::released_node_methods!();
+
+    fn act(&mut self, _: &Cx, event: Event, out: &mut Actions) {
         let lead = self.config.servers[0];
         match event {
             Event::Received { from, message } if message.kind == ASSIGN || message.kind == PART_MODEL => {

@@ -3,7 +3,7 @@
 use super::{Chosen, Cut, Decision, GOT, PART, PartsState, Wanted, decided};
 use crate::node::kinds::{ASSIGN, UPDATE};
 use crate::node::work::{Fold, FoldInput, Work};
-use crate::node::{Commit, Cx, Effect, Effects, Event, Node, NodeState, Reason};
+use crate::node::{Action, Actions, Commit, Cx, End, Event, Node, NodeState};
 use crate::policy::Why;
 use crate::policy::fold::Sender;
 use hcddl_domain::{Head, Message, NodeId, Params, Version};
@@ -77,34 +77,34 @@ impl Lead {
         Self { answers, ..self }
     }
 
-    fn pass_on(&mut self, cx: &Cx, event: Event, out: &mut Effects) {
+    fn pass_on(&mut self, cx: &Cx, event: Event, out: &mut Actions) {
         let starts = event == Event::Start;
         let mut decisions: Vec<_> =
             starts.then_some(Decision::Start(self.state.version)).into_iter().collect();
-        let mut effects = Effects::default();
-        self.inner.on(cx, event, &mut effects);
+        let mut effects = Actions::default();
+        self.inner.act(cx, event, &mut effects);
         for effect in effects.0 {
             match effect {
-                Effect::Run { job, work: Work::Fold(fold) } => {
+                Action::Run { job, work: Work::Fold(fold) } => {
                     self.state.version = self.state.version.next();
                     decisions.push(Decision::Fold(self.state.version, chosen(&fold)));
                     out.run(job, Work::Fold(fold));
                 }
-                Effect::Send { to, mut message } if message.kind == ASSIGN => {
+                Action::Send { to, mut message } if message.kind == ASSIGN => {
                     self.state.gifts += 1;
                     message.head.base = Version(self.state.gifts);
                     self.state.given.insert(to, message.head);
                     decisions.push(give(to, message.head));
                     out.send(to, message);
                 }
-                Effect::Commit(mut commit) => {
+                Action::Commit(mut commit) => {
                     if !self.wanted.is_wanted(commit.version) {
                         commit.model = Params::absent(0);
                     }
                     self.state.held.push_back(commit);
                     self.declare(out);
                 }
-                Effect::Finish(Reason::Rounds) => self.state.is_last = true,
+                Action::Finish(End::Rounds) => self.state.is_last = true,
                 effect => out.push(effect),
             }
         }
@@ -121,7 +121,7 @@ impl Lead {
     }
 
     /// Tells a holder that was not there what it has to know to go on.
-    fn brief(&self, holder: NodeId, out: &mut Effects) {
+    fn brief(&self, holder: NodeId, out: &mut Actions) {
         let log = &self.state.log;
         let first = log.iter().find_map(|decision| match decision {
             Decision::Fold(version, _) => Some(Version(version.0 - 1)),
@@ -148,7 +148,7 @@ impl Lead {
     }
 
     /// Declares the versions of which everything that is wanted is there, in order.
-    fn declare(&mut self, out: &mut Effects) {
+    fn declare(&mut self, out: &mut Actions) {
         while let Some(Commit { version, model, .. }) = self.state.held.front() {
             let version = *version;
             let whole = match self.wanted.is_wanted(version) {
@@ -159,15 +159,15 @@ impl Lead {
             let commit = self.state.held.pop_front().expect("just seen");
             // Parts of older versions are of no use any more.
             self.state.parts.values_mut().for_each(|parts| *parts = parts.split_off(&version));
-            out.push(Effect::Commit(Commit { model, ..commit }));
+            out.push(Action::Commit(Commit { model, ..commit }));
         }
     }
 
     /// Ends the run when all rounds are over and their versions are declared.
-    fn end(&mut self, out: &mut Effects) {
+    fn end(&mut self, out: &mut Actions) {
         if self.state.is_last && self.state.held.is_empty() {
             self.state.finished = true;
-            out.push(Effect::Finish(Reason::Rounds));
+            out.push(Action::Finish(End::Rounds));
         }
     }
 
@@ -197,7 +197,9 @@ fn chosen(fold: &Fold) -> Vec<Chosen> {
 }
 
 impl Node for Lead {
-    fn on(&mut self, cx: &Cx, event: Event, out: &mut Effects) {
+    crate::released_node_methods!();
+
+    fn act(&mut self, cx: &Cx, event: Event, out: &mut Actions) {
         if self.state.finished {
             return;
         }
@@ -219,7 +221,7 @@ impl Node for Lead {
             Event::Down(node) | Event::Reconnected(node) if self.holders.contains(&node) => {}
             // The server inside has ended, while the last version is not whole yet.
             Event::Received { from, message } if self.state.is_last && message.kind == UPDATE => {
-                out.push(Effect::Dropped { from, why: Why::Late });
+                out.push(Action::Dropped { from, why: Why::Late });
             }
             event => self.pass_on(cx, event, out),
         }

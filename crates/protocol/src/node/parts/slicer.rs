@@ -3,7 +3,7 @@
 
 use super::{GOT, PART_MODEL, PART_UPDATE, update_name};
 use crate::node::kinds::{ASSIGN, UPDATE};
-use crate::node::{Cx, Effect, Effects, Event, Node, NodeState};
+use crate::node::{Action, Actions, Cx, Event, Node, NodeState};
 use hcddl_domain::{Data, Head, Message, NodeId, Params, Version};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -60,18 +60,18 @@ impl Slicer {
         super::Cut::parts(len, len.div_ceil(SLICE).clamp(PARTS.0, PARTS.1))
     }
 
-    fn pass_on(&mut self, cx: &Cx, event: Event, out: &mut Effects) {
-        let mut effects = Effects::default();
-        self.inner.on(cx, event, &mut effects);
+    fn pass_on(&mut self, cx: &Cx, event: Event, out: &mut Actions) {
+        let mut effects = Actions::default();
+        self.inner.act(cx, event, &mut effects);
         for effect in effects.0 {
             match effect {
-                Effect::Send { to, message } if message.kind == ASSIGN => self.give(to, &message, out),
+                Action::Send { to, message } if message.kind == ASSIGN => self.give(to, &message, out),
                 effect => out.push(effect),
             }
         }
     }
 
-    fn give(&mut self, worker: NodeId, message: &Message, out: &mut Effects) {
+    fn give(&mut self, worker: NodeId, message: &Message, out: &mut Actions) {
         let Some(model) = message.params() else { return out.send(worker, message.clone()) };
         self.state.gifts += 1;
         let head = Head { base: Version(self.state.gifts), ..message.head };
@@ -84,7 +84,7 @@ impl Slicer {
     }
 
     /// A part of an update has come.
-    fn part(&mut self, cx: &Cx, from: NodeId, message: &Message, out: &mut Effects) {
+    fn part(&mut self, cx: &Cx, from: NodeId, message: &Message, out: &mut Actions) {
         let place = message.head.base.0;
         let head = Head { samples: place, ..Head::default() };
         out.send(from, Message::control(GOT, head));
@@ -118,7 +118,9 @@ fn joined(parts: BTreeMap<usize, Params>) -> Params {
 }
 
 impl Node for Slicer {
-    fn on(&mut self, cx: &Cx, event: Event, out: &mut Effects) {
+    crate::released_node_methods!();
+
+    fn act(&mut self, cx: &Cx, event: Event, out: &mut Actions) {
         match event {
             Event::Received { from, message } if message.kind == UPDATE || message.kind == PART_UPDATE => {
                 self.part(cx, from, &message, out);

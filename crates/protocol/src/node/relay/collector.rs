@@ -3,7 +3,7 @@
 use super::ways::Ways;
 use super::{BRING, CANNOT_MERGE, HOLDS, MERGED, OWN, PASS, RelayState, SUM, about, child_of};
 use crate::node::kinds::{ASSIGN, CANCEL, UPDATE};
-use crate::node::{Cx, Effect, Effects, Event, Node, NodeState};
+use crate::node::{Action, Actions, Cx, Event, Node, NodeState};
 use hcddl_domain::{Head, Message, NodeId, Span, Time, Token};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -60,11 +60,11 @@ impl Collector {
         Self { inner, state: state.unwrap_or_default() }
     }
 
-    fn pass_on(&mut self, cx: &Cx, event: Event, out: &mut Effects) {
-        let mut effects = Effects::default();
-        self.inner.on(cx, event, &mut effects);
+    fn pass_on(&mut self, cx: &Cx, event: Event, out: &mut Actions) {
+        let mut effects = Actions::default();
+        self.inner.act(cx, event, &mut effects);
         for effect in effects.0 {
-            if let Effect::Send { to, message } = &effect {
+            if let Action::Send { to, message } = &effect {
                 if message.kind == ASSIGN {
                     // The server does not wait for that update any more; it is to have it all the same.
                     self.give_up(*to, out);
@@ -79,7 +79,7 @@ impl Collector {
     }
 
     /// Whom those who hold a sum give it to: one of them the server, the others each other, where that is no detour.
-    fn arrange(&mut self, cx: &Cx, out: &mut Effects) {
+    fn arrange(&mut self, cx: &Cx, out: &mut Actions) {
         let waits = |held: &Held| held.doing == Doing::Waits;
         if !self.state.held.values().any(|held| matches!(held.doing, Doing::Brings(_)))
             && let Some(child) = self.bringer(cx, out)
@@ -115,7 +115,7 @@ impl Collector {
 
     /// Who brings its sum now: who has the shortest way, of those who wait for nobody. To whom others had better pass their sums waits for
     /// these, and who had better pass its own to another one waits for that one; neither longer than that saves.
-    fn bringer(&self, cx: &Cx, out: &mut Effects) -> Option<NodeId> {
+    fn bringer(&self, cx: &Cx, out: &mut Actions) -> Option<NodeId> {
         let home = |child: &NodeId| self.state.ways.expected(*child, cx.me, 1);
         let base = |child: &NodeId| self.state.held.get(child).map(|held| held.head.base);
         let waiting = self.state.held.iter().filter(|(_, held)| held.doing == Doing::Waits);
@@ -150,7 +150,7 @@ impl Collector {
         }
         ready.sort_by(|a, b| a.0.total_cmp(&b.0).then(b.1.cmp(&a.1)).then(a.2.cmp(&b.2)));
         if ready.is_empty() && soonest.is_finite() {
-            out.push(Effect::SetTimer { after: Span::from_seconds(soonest) + Span(1_000), token: TIMER });
+            out.push(Action::SetTimer { after: Span::from_seconds(soonest) + Span(1_000), token: TIMER });
         }
         ready.first().map(|(.., child)| *child)
     }
@@ -164,7 +164,7 @@ impl Collector {
     }
 
     /// Gives up the sum that a child's update is in: all others whose updates are in it bring their own.
-    fn scatter(&mut self, child: NodeId, out: &mut Effects) {
+    fn scatter(&mut self, child: NodeId, out: &mut Actions) {
         let holder = self.holder(child);
         let Some(held) = self.state.held.remove(&holder) else { return };
         if let Doing::Passes(other, _) | Doing::Takes(other) = held.doing
@@ -181,14 +181,14 @@ impl Collector {
     }
 
     /// The same, and the child itself brings its own as well.
-    fn give_up(&mut self, child: NodeId, out: &mut Effects) {
+    fn give_up(&mut self, child: NodeId, out: &mut Actions) {
         let Some(head) = self.state.held.get(&child).map(|held| held.head) else { return };
         self.scatter(child, out);
         out.send(child, Message::control(OWN, head));
     }
 
     /// A child has added up what another one passed to it.
-    fn merged(&mut self, cx: &Cx, taker: NodeId, head: &Head, out: &mut Effects) {
+    fn merged(&mut self, cx: &Cx, taker: NodeId, head: &Head, out: &mut Actions) {
         let giver = child_of(head);
         let since = match self.state.held.get(&giver).map(|held| held.doing) {
             Some(Doing::Passes(to, since)) if to == taker => since,
@@ -212,7 +212,7 @@ impl Collector {
     }
 
     /// A sum has come: each update in it counts as their mean.
-    fn sum(&mut self, cx: &Cx, from: NodeId, message: &Message, out: &mut Effects) {
+    fn sum(&mut self, cx: &Cx, from: NodeId, message: &Message, out: &mut Actions) {
         let Some(held) = self.state.held.get(&from).cloned() else { return };
         let Doing::Brings(since) = held.doing else { return };
         if held.head.detail != message.head.detail {
@@ -236,7 +236,9 @@ impl Collector {
 }
 
 impl Node for Collector {
-    fn on(&mut self, cx: &Cx, event: Event, out: &mut Effects) {
+    crate::released_node_methods!();
+
+    fn act(&mut self, cx: &Cx, event: Event, out: &mut Actions) {
         match event {
             Event::Received { from, message } if message.kind == HOLDS => {
                 self.scatter(from, out);

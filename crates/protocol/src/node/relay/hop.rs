@@ -2,7 +2,7 @@
 
 use super::{AGAIN, CANNOT, GIVE, GOT, RelayState, about, child_of, gift};
 use crate::node::kinds::ASSIGN;
-use crate::node::{Cx, Effects, Event, Node, NodeState};
+use crate::node::{Actions, Cx, Event, Node, NodeState};
 use hcddl_domain::{Head, Message, NodeId, Version};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -38,7 +38,7 @@ impl Hop {
     }
 
     /// A model has come, from whomever; one that came before, another way, is no news.
-    fn came(&mut self, cx: &Cx, from: NodeId, message: Message, out: &mut Effects) {
+    fn came(&mut self, cx: &Cx, from: NodeId, message: Message, out: &mut Actions) {
         let before = self.state.model.as_ref().map(|model| gift(&model.head));
         if before.is_some_and(|before| gift(&message.head) <= before) {
             // The first answer may have got lost with whom it went to.
@@ -48,11 +48,11 @@ impl Hop {
         self.state.void = self.state.alone && from != self.server;
         out.send(self.server, about(GOT, message.head, cx.me));
         let head = Head { base: Version::default(), ..message.head };
-        self.inner.on(cx, Event::Received { from: self.server, message: Message { head, ..message } }, out);
+        self.inner.act(cx, Event::Received { from: self.server, message: Message { head, ..message } }, out);
     }
 
     /// Passes the model on, if it is that one.
-    fn pass(&mut self, head: Head, out: &mut Effects) {
+    fn pass(&mut self, head: Head, out: &mut Actions) {
         let child = child_of(&head);
         let is_it = |model: &&Message| (model.head.version, model.head.root) == (head.version, head.root);
         match self.state.model.as_ref().filter(is_it) {
@@ -67,7 +67,9 @@ impl Hop {
 }
 
 impl Node for Hop {
-    fn on(&mut self, cx: &Cx, event: Event, out: &mut Effects) {
+    crate::released_node_methods!();
+
+    fn act(&mut self, cx: &Cx, event: Event, out: &mut Actions) {
         match event {
             Event::Received { from, message }
                 if message.kind == ASSIGN && (from == self.server || self.siblings.contains(&from)) =>
@@ -87,14 +89,14 @@ impl Node for Hop {
             // A sibling may have passed on a model of the time after a loss before this node heard of that, and gave the model up.
             Event::Down(node) if node == self.server => {
                 (self.state.void, self.state.alone) = (true, true);
-                self.inner.on(cx, event, out);
+                self.inner.act(cx, event, out);
             }
             Event::Up(node) if node == self.server => {
                 self.state.alone = false;
                 if self.state.void {
-                    self.inner.on(cx, Event::Down(node), out);
+                    self.inner.act(cx, Event::Down(node), out);
                 }
-                self.inner.on(cx, event, out);
+                self.inner.act(cx, event, out);
                 if let Some(model) = self.state.model.as_ref().filter(|_| self.state.void) {
                     out.send(self.server, about(AGAIN, model.head, cx.me));
                 }
@@ -102,7 +104,7 @@ impl Node for Hop {
             Event::Up(node) | Event::Reconnected(node) if self.siblings.contains(&node) => {
                 self.state.lost.remove(&node);
             }
-            event => self.inner.on(cx, event, out),
+            event => self.inner.act(cx, event, out),
         }
     }
 

@@ -3,7 +3,7 @@
 use super::{BRING, CANNOT_MERGE, HOLDS, MERGED, OWN, PART, PASS, RelayState, SUM, about, child_of};
 use crate::node::kinds::UPDATE;
 use crate::node::work::{FoldInput, Work};
-use crate::node::{Cx, Effect, Effects, Event, Fold, Node, NodeState, Outcome};
+use crate::node::{Action, Actions, Cx, Event, Fold, Node, NodeState, Outcome};
 use crate::policy::fold::{Counting, Sum};
 use hcddl_domain::{Data, Head, JobId, Message, NodeId, Params};
 use serde::{Deserialize, Serialize};
@@ -61,12 +61,12 @@ impl Merger {
         Self { inner, server, siblings, counting, state: state.unwrap_or_default() }
     }
 
-    fn pass_on(&mut self, cx: &Cx, event: Event, out: &mut Effects) {
-        let mut effects = Effects::default();
-        self.inner.on(cx, event, &mut effects);
+    fn pass_on(&mut self, cx: &Cx, event: Event, out: &mut Actions) {
+        let mut effects = Actions::default();
+        self.inner.act(cx, event, &mut effects);
         for effect in effects.0 {
             match effect {
-                Effect::Send { to, message } if to == self.server && message.kind == UPDATE => {
+                Action::Send { to, message } if to == self.server && message.kind == UPDATE => {
                     self.hold(cx.me, message, out);
                 }
                 effect => out.push(effect),
@@ -75,7 +75,7 @@ impl Merger {
     }
 
     /// Tells the server of an update instead of sending it.
-    fn hold(&mut self, me: NodeId, own: Message, out: &mut Effects) {
+    fn hold(&mut self, me: NodeId, own: Message, out: &mut Actions) {
         let mean = own.params().filter(|_| own.bodies.len() == 1 && own.head.steps > 0).cloned();
         let Some(mean) = mean else {
             self.state.held = None;
@@ -88,7 +88,7 @@ impl Merger {
     }
 
     /// What the server says to do with an update, if it is that one.
-    fn told(&mut self, message: &Message, out: &mut Effects) {
+    fn told(&mut self, message: &Message, out: &mut Actions) {
         let head = message.head;
         let is_it = |held: &Held| (held.own.head.detail, held.own.head.base) == (head.detail, head.base);
         let Some(held) = self.state.held.as_mut().filter(|held| is_it(held)) else { return };
@@ -113,7 +113,7 @@ impl Merger {
     }
 
     /// A sibling passes its sum, of updates for the same model.
-    fn part(&mut self, from: NodeId, message: Message, out: &mut Effects) {
+    fn part(&mut self, from: NodeId, message: Message, out: &mut Actions) {
         let Some(part) = message.params().cloned() else { return };
         let most = self.siblings.len();
         let fits =
@@ -138,7 +138,7 @@ impl Merger {
         out.run(job, Work::Fold(Box::new(fold)));
     }
 
-    fn added(&mut self, job: JobId, outcome: Outcome, out: &mut Effects) {
+    fn added(&mut self, job: JobId, outcome: Outcome, out: &mut Actions) {
         let Outcome::Folded(folded) = outcome else { return };
         let Some(held) = &mut self.state.held else { return };
         let Some((_, from, weight)) = held.adding.take_if(|(adding, ..)| *adding == job) else { return };
@@ -154,7 +154,9 @@ impl Merger {
 }
 
 impl Node for Merger {
-    fn on(&mut self, cx: &Cx, event: Event, out: &mut Effects) {
+    crate::released_node_methods!();
+
+    fn act(&mut self, cx: &Cx, event: Event, out: &mut Actions) {
         match event {
             Event::Received { from, message }
                 if from == self.server && [BRING, PASS, OWN].contains(&message.kind) =>

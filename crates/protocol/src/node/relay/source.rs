@@ -3,7 +3,7 @@
 use super::ways::Ways;
 use super::{AGAIN, CANNOT, GIVE, GOT, RelayState, about, child_of, gift};
 use crate::node::kinds::ASSIGN;
-use crate::node::{Cx, Effect, Effects, Event, Node, NodeState};
+use crate::node::{Action, Actions, Cx, Event, Node, NodeState};
 use hcddl_domain::{Head, Message, NodeId, Time, Version};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -47,12 +47,12 @@ impl Source {
         Self { inner, state: state.unwrap_or_default() }
     }
 
-    fn pass_on(&mut self, cx: &Cx, event: Event, out: &mut Effects) {
-        let mut effects = Effects::default();
-        self.inner.on(cx, event, &mut effects);
+    fn pass_on(&mut self, cx: &Cx, event: Event, out: &mut Actions) {
+        let mut effects = Actions::default();
+        self.inner.act(cx, event, &mut effects);
         for effect in effects.0 {
             match effect {
-                Effect::Send { to, message } if message.kind == ASSIGN => self.want(cx, to, message, out),
+                Action::Send { to, message } if message.kind == ASSIGN => self.want(cx, to, message, out),
                 effect => out.push(effect),
             }
         }
@@ -60,7 +60,7 @@ impl Source {
     }
 
     /// A child is to get a model.
-    fn want(&mut self, cx: &Cx, child: NodeId, mut message: Message, out: &mut Effects) {
+    fn want(&mut self, cx: &Cx, child: NodeId, mut message: Message, out: &mut Actions) {
         self.state.gifts += 1;
         message.head.base = Version(self.state.gifts);
         self.state.newest.insert(child, gift(&message.head));
@@ -77,7 +77,7 @@ impl Source {
     }
 
     /// Lets everybody who has the model and nothing to do give it to somebody.
-    fn hand_out(&mut self, cx: &Cx, out: &mut Effects) {
+    fn hand_out(&mut self, cx: &Cx, out: &mut Actions) {
         while let Some((giver, child)) = self.next(cx) {
             let message = self.state.wanting.remove(&child).expect("one of those who wait");
             self.give(cx, giver, child, message, out);
@@ -149,7 +149,7 @@ impl Source {
         routes
     }
 
-    fn give(&mut self, cx: &Cx, by: NodeId, child: NodeId, message: Message, out: &mut Effects) {
+    fn give(&mut self, cx: &Cx, by: NodeId, child: NodeId, message: Message, out: &mut Actions) {
         match by == cx.me {
             true => out.send(child, message.clone()),
             false => out.send(by, about(GIVE, message.head, child)),
@@ -158,7 +158,7 @@ impl Source {
     }
 
     /// A model has come to a child.
-    fn got(&mut self, cx: &Cx, child: NodeId, head: &Head, out: &mut Effects) {
+    fn got(&mut self, cx: &Cx, child: NodeId, head: &Head, out: &mut Actions) {
         let is_it = |given: &&Gift| gift(&given.message.head) == gift(head);
         let Some(given) = self.state.under_way.get(&child).filter(is_it).cloned() else { return };
         self.state.under_way.remove(&child);
@@ -171,7 +171,7 @@ impl Source {
     }
 
     /// A child cannot pass a model on: the server does.
-    fn instead(&mut self, cx: &Cx, giver: NodeId, head: &Head, out: &mut Effects) {
+    fn instead(&mut self, cx: &Cx, giver: NodeId, head: &Head, out: &mut Actions) {
         let child = child_of(head);
         let is_it = |given: &&Gift| given.by == giver && gift(&given.message.head) == gift(head);
         let Some(given) = self.state.under_way.get(&child).filter(is_it).cloned() else { return };
@@ -180,7 +180,7 @@ impl Source {
     }
 
     /// What a lost child was to pass on comes from the server.
-    fn lost(&mut self, cx: &Cx, child: NodeId, out: &mut Effects) {
+    fn lost(&mut self, cx: &Cx, child: NodeId, out: &mut Actions) {
         self.state.wanting.remove(&child);
         self.state.under_way.remove(&child);
         self.state.has.remove(&child);
@@ -198,7 +198,9 @@ impl Source {
 }
 
 impl Node for Source {
-    fn on(&mut self, cx: &Cx, event: Event, out: &mut Effects) {
+    crate::released_node_methods!();
+
+    fn act(&mut self, cx: &Cx, event: Event, out: &mut Actions) {
         match event {
             Event::Received { from, message } if message.kind == GOT => {
                 self.got(cx, from, &message.head, out)

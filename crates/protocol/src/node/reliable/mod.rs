@@ -7,7 +7,7 @@
 //! return is the first of a new era, and nobody waits for one that nobody keeps.
 
 use super::kinds::ACK;
-use super::{Cx, Effect, Effects, Event, Metric, Node, NodeState};
+use super::{Action, Actions, Cx, Event, Metric, Node, NodeState};
 use hcddl_domain::planted::Planted;
 use hcddl_domain::{Detail, Era, Head, Kind, Lane, Message, NodeId, Span, Token};
 use serde::{Deserialize, Serialize};
@@ -76,8 +76,8 @@ impl From<Detail> for Receipt {
     }
 }
 
-fn count(name: &'static str) -> Effect {
-    Effect::Record(Metric { name: name.into(), value: 1.0 })
+fn count(name: &'static str) -> Action {
+    Action::Record(Metric { name: name.into(), value: 1.0 })
 }
 
 impl ReliableState {
@@ -150,19 +150,19 @@ impl Reliable {
         self.resend_after.map(|after| after + Span::from_seconds(self.pace * message.bytes() as f64))
     }
 
-    fn pass_on(&mut self, cx: &Cx, event: Event, out: &mut Effects) {
-        let mut effects = Effects::default();
-        self.inner.on(cx, event, &mut effects);
+    fn pass_on(&mut self, cx: &Cx, event: Event, out: &mut Actions) {
+        let mut effects = Actions::default();
+        self.inner.act(cx, event, &mut effects);
         for effect in effects.0 {
             match effect {
-                Effect::Send { to, message } if to != cx.me => self.send(to, message, out),
+                Action::Send { to, message } if to != cx.me => self.send(to, message, out),
                 other => out.push(other),
             }
         }
     }
 
     /// Numbers a message, keeps it until it is acknowledged (a clone shares its tensors) and sends it.
-    fn send(&mut self, to: NodeId, mut message: Message, out: &mut Effects) {
+    fn send(&mut self, to: NodeId, mut message: Message, out: &mut Actions) {
         // Not kept until the return: it was said to one that is no more, and numbers without a hole begin with the era.
         if self.state.lost.contains(&to) && !Planted::HoleAfterLoss.is_there() {
             return;
@@ -188,11 +188,11 @@ impl Reliable {
         out.send(to, message);
         if let Some(after) = after {
             self.state.timers.insert(timer, (to, lane, sequence));
-            out.push(Effect::SetTimer { after, token: timer });
+            out.push(Action::SetTimer { after, token: timer });
         }
     }
 
-    fn acknowledged(&mut self, from: NodeId, Receipt { sequence, lane }: Receipt, out: &mut Effects) {
+    fn acknowledged(&mut self, from: NodeId, Receipt { sequence, lane }: Receipt, out: &mut Actions) {
         let found =
             self.state.outgoing.get_mut(&(from, lane)).and_then(|o| o.unacknowledged.remove(&sequence));
         if let Some(unacknowledged) = found {
@@ -200,14 +200,14 @@ impl Reliable {
         }
     }
 
-    fn forget_timer(&mut self, timer: Token, out: &mut Effects) {
+    fn forget_timer(&mut self, timer: Token, out: &mut Actions) {
         if self.state.timers.remove(&timer).is_some() {
-            out.push(Effect::ClearTimer(timer));
+            out.push(Action::ClearTimer(timer));
         }
     }
 
     /// The connection is there again: sends what has not been acknowledged, in order.
-    fn resend_all(&mut self, to: NodeId, out: &mut Effects) {
+    fn resend_all(&mut self, to: NodeId, out: &mut Actions) {
         for lane in [Lane::Control, Lane::Model] {
             let waiting = self.state.outgoing.get(&(to, lane)).map(|o| &o.unacknowledged);
             for unacknowledged in waiting.into_iter().flat_map(BTreeMap::values) {
@@ -217,7 +217,7 @@ impl Reliable {
         }
     }
 
-    fn resend(&mut self, token: Token, out: &mut Effects) {
+    fn resend(&mut self, token: Token, out: &mut Actions) {
         let Some((to, lane, sequence)) = self.state.timers.get(&token).copied() else { return };
         let waiting =
             self.state.outgoing.get_mut(&(to, lane)).and_then(|o| o.unacknowledged.get_mut(&sequence));
@@ -230,7 +230,7 @@ impl Reliable {
             let after = self.patience(&message);
             out.send(to, message);
             if let Some(after) = after {
-                out.push(Effect::SetTimer { after: after.times(backoff), token });
+                out.push(Action::SetTimer { after: after.times(backoff), token });
             }
         }
     }
@@ -255,7 +255,7 @@ impl Reliable {
     }
 
     /// The other end lost its memory, or one end the other: what was under way between them is given up.
-    fn lose(&mut self, node: NodeId, out: &mut Effects) {
+    fn lose(&mut self, node: NodeId, out: &mut Actions) {
         self.state.lost.insert(node);
         *self.state.losses.entry(node).or_insert(0) += 1;
         for lane in [Lane::Control, Lane::Model] {
@@ -274,7 +274,9 @@ impl Reliable {
 }
 
 impl Node for Reliable {
-    fn on(&mut self, cx: &Cx, event: Event, out: &mut Effects) {
+    crate::released_node_methods!();
+
+    fn act(&mut self, cx: &Cx, event: Event, out: &mut Actions) {
         match event {
             Event::Received { from, message } if message.kind == ACK => {
                 self.acknowledged(from, message.head.detail.into(), out);

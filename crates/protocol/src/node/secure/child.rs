@@ -6,7 +6,7 @@ use super::retry::{take_round, version_of};
 use super::{BUNDLE, KEYS, Mask, OPEN, REVEAL, ROSTER, SHARES, Scheme, Secret, SecureConfig, SecureState};
 use super::{entries, entries_of, entry, message, payload, shamir};
 use crate::node::kinds::{ASSIGN, UPDATE};
-use crate::node::{Cx, Effect, Effects, Event, Node, NodeState, Outcome, Work};
+use crate::node::{Action, Actions, Cx, Event, Node, NodeState, Outcome, Work};
 use hcddl_domain::{Data, Era, Head, JobId, Message, NodeId, Progress, Strange, Task};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -95,12 +95,12 @@ impl Child {
         keys::derived(&secret, purpose, [u64::from(cx.me.0), version])
     }
 
-    fn pass_on(&mut self, cx: &Cx, event: Event, out: &mut Effects) {
-        let mut effects = Effects::default();
-        self.inner.on(cx, event, &mut effects);
+    fn pass_on(&mut self, cx: &Cx, event: Event, out: &mut Actions) {
+        let mut effects = Actions::default();
+        self.inner.act(cx, event, &mut effects);
         for effect in effects.0 {
             match effect {
-                Effect::Send { message, .. } if message.kind == UPDATE => {
+                Action::Send { message, .. } if message.kind == UPDATE => {
                     let round = self.state.round.as_mut();
                     // An update of a version that the server has left behind is of use to nobody.
                     if let Some(round) = round.filter(|round| {
@@ -117,7 +117,7 @@ impl Child {
     }
 
     /// Another version begins: says which keys it has for that.
-    fn begin(&mut self, cx: &Cx, assignment: &mut Message, out: &mut Effects) {
+    fn begin(&mut self, cx: &Cx, assignment: &mut Message, out: &mut Actions) {
         let (version, era) = (take_round(&mut assignment.head), Some(Task::from(assignment.head.detail).era));
         let (len, is_real) = match assignment.bodies.first().map(|body| &body.data) {
             Some(Data::Dense(model)) => (model.len(), model.values().is_some()),
@@ -131,7 +131,7 @@ impl Child {
     }
 
     /// Gives everybody else shares of its secrets.
-    fn share(&mut self, cx: &Cx, roster: &[u8], out: &mut Effects) {
+    fn share(&mut self, cx: &Cx, roster: &[u8], out: &mut Actions) {
         let Some(version) = self.state.round.as_ref().map(|round| round.version) else { return };
         let members: BTreeMap<NodeId, (Secret, Secret)> = entries::<64>(roster)
             .map(|(node, keys)| {
@@ -171,7 +171,7 @@ impl Child {
     }
 
     /// Work on pieces of masks.
-    fn work_on(&mut self, cx: &Cx, what: What, out: &mut Effects) {
+    fn work_on(&mut self, cx: &Cx, what: What, out: &mut Actions) {
         self.state.jobs += 1;
         let job = JobId(JOB_BIT | self.state.jobs);
         let Some(round) = &mut self.state.round else { return };
@@ -182,7 +182,7 @@ impl Child {
     }
 
     /// Cuts its mask into pieces for everybody.
-    fn cut(&mut self, cx: &Cx, members: BTreeMap<NodeId, (Secret, Secret)>, out: &mut Effects) {
+    fn cut(&mut self, cx: &Cx, members: BTreeMap<NodeId, (Secret, Secret)>, out: &mut Actions) {
         let Some(round) = &mut self.state.round else { return };
         let version = round.version;
         round.members = members;
@@ -201,7 +201,7 @@ impl Child {
     }
 
     /// Pieces are cut, or added up.
-    fn coded(&mut self, cx: &Cx, said: &[u8], out: &mut Effects) {
+    fn coded(&mut self, cx: &Cx, said: &[u8], out: &mut Actions) {
         let needed = |of: usize| self.config.needed(of);
         let Some(round) = &mut self.state.round else { return };
         round.coding = None;
@@ -216,7 +216,7 @@ impl Child {
     }
 
     /// Adds up the pieces of the masks of these members; says nothing if one is missing, which the server takes for a loss.
-    fn add(&mut self, cx: &Cx, survivors: &[NodeId], out: &mut Effects) {
+    fn add(&mut self, cx: &Cx, survivors: &[NodeId], out: &mut Actions) {
         let Some(round) = &self.state.round else { return };
         let version = round.version;
         let keys: BTreeMap<NodeId, Option<Secret>> = self.readers(cx, version).into_iter().collect();
@@ -228,7 +228,7 @@ impl Child {
     }
 
     /// Shares of the others have come; who has none here does not take part any more.
-    fn keep(&mut self, cx: &Cx, bundle: &[u8], out: &mut Effects) {
+    fn keep(&mut self, cx: &Cx, bundle: &[u8], out: &mut Actions) {
         let Some(version) = self.state.round.as_ref().map(|round| round.version) else { return };
         let mine = self.own(cx, "shares", version);
         let Some(round) = self.state.round.as_mut() else { return };
@@ -250,7 +250,7 @@ impl Child {
     }
 
     /// Masks the update, once it is there and everybody has the shares.
-    fn mask(&mut self, cx: &Cx, out: &mut Effects) {
+    fn mask(&mut self, cx: &Cx, out: &mut Actions) {
         let Some(round) = self.state.round.as_mut().filter(|round| round.is_ready && !round.has_masked)
         else {
             return;
@@ -281,7 +281,7 @@ impl Child {
 
     /// Shows the shares that unmask the sum: of who has sent an update those of its own mask, of the others those of the key of
     /// their common masks.
-    fn reveal(&mut self, cx: &Cx, survivors: &[u8], out: &mut Effects) {
+    fn reveal(&mut self, cx: &Cx, survivors: &[u8], out: &mut Actions) {
         let Some(round) = self.state.round.as_mut().filter(|round| !round.has_revealed) else { return };
         round.has_revealed = true;
         let survivors: Vec<NodeId> = entries::<0>(survivors).map(|(node, _)| node).collect();
@@ -298,7 +298,9 @@ impl Child {
 }
 
 impl Node for Child {
-    fn on(&mut self, cx: &Cx, event: Event, out: &mut Effects) {
+    crate::released_node_methods!();
+
+    fn act(&mut self, cx: &Cx, event: Event, out: &mut Actions) {
         let current = self.state.round.as_ref().map(|round| round.version);
         match event {
             Event::Received { from, mut message } if message.kind == ASSIGN => {
@@ -328,7 +330,7 @@ impl Node for Child {
                     .and_then(|round| round.masking.take_if(|(mine, _)| *mine == job));
                 if let (Some((_, head)), Outcome::Encoded { data, residual }) = (masking, outcome) {
                     if let Some(cut) = residual {
-                        out.push(Effect::Noticed { from: cx.me, what: Strange::Cut(cut.len()) });
+                        out.push(Action::Noticed { from: cx.me, what: Strange::Cut(cut.len()) });
                     }
                     out.send(self.parent, Message::with(UPDATE, head, "masked", data));
                 }

@@ -10,7 +10,7 @@ use super::{
 use super::{entries, entries_of, entry, keys, message, payload, shamir};
 use crate::node::kinds::{ASSIGN, CANCEL, FAILED, UPDATE};
 use crate::node::server::REPEAT;
-use crate::node::{Cx, Effect, Effects, Event, Node, NodeState, Outcome, Reason, Work};
+use crate::node::{Action, Actions, Cx, End, Event, Node, NodeState, Outcome, Work};
 use crate::policy::Why;
 use hcddl_domain::{Data, Head, JobId, Message, NodeId, Params, Progress, Strange, Task};
 use serde::{Deserialize, Serialize};
@@ -94,26 +94,26 @@ impl Blind {
         Self { smallest_sum, ..self }
     }
 
-    fn abandon(&mut self, cx: &Cx, why: String, out: &mut Effects) {
+    fn abandon(&mut self, cx: &Cx, why: String, out: &mut Actions) {
         let Some(round) = self.state.round.take() else { return };
         if self.smallest_sum.is_none() || !self.state.retries.abandon(round.version) {
-            return out.push(Effect::Finish(Reason::Failed(why)));
+            return out.push(Action::Finish(End::failed(why)));
         }
-        round.masked.into_keys().for_each(|from| out.push(Effect::Dropped { from, why: Why::Late }));
+        round.masked.into_keys().for_each(|from| out.push(Action::Dropped { from, why: Why::Late }));
         for event in self.state.retries.take_postponed() {
             // Work that the policy hands out now belongs to the abandoned round.
-            let mut effects = Effects::default();
-            self.inner.on(cx, event, &mut effects);
+            let mut effects = Actions::default();
+            self.inner.act(cx, event, &mut effects);
             out.0.extend(
                 effects.0.into_iter().filter(
-                    |effect| !matches!(effect, Effect::Send { message, .. } if message.kind == ASSIGN),
+                    |effect| !matches!(effect, Action::Send { message, .. } if message.kind == ASSIGN),
                 ),
             );
         }
         self.pass_on(cx, Event::Timer(REPEAT), out);
     }
 
-    fn neighbour_changed(&mut self, cx: &Cx, node: NodeId, is_there: bool, out: &mut Effects) {
+    fn neighbour_changed(&mut self, cx: &Cx, node: NodeId, is_there: bool, out: &mut Actions) {
         let round = self.smallest_sum.and(self.state.round.as_ref());
         match self.state.retries.note(
             node,
@@ -125,20 +125,20 @@ impl Blind {
         }
     }
 
-    fn pass_on(&mut self, cx: &Cx, event: Event, out: &mut Effects) {
-        let mut effects = Effects::default();
-        self.inner.on(cx, event, &mut effects);
+    fn pass_on(&mut self, cx: &Cx, event: Event, out: &mut Actions) {
+        let mut effects = Actions::default();
+        self.inner.act(cx, event, &mut effects);
         let mut late = Vec::new();
         for effect in effects.0 {
             match effect {
-                Effect::Send { to, mut message } if message.kind == ASSIGN => {
+                Action::Send { to, mut message } if message.kind == ASSIGN => {
                     if self.takes_part(to, &mut message, out) {
                         out.send(to, message);
                     } else {
                         late.push((to, message.head));
                     }
                 }
-                Effect::Send { to, message } if message.kind == CANCEL => {
+                Action::Send { to, message } if message.kind == CANCEL => {
                     self.lose(to);
                     out.send(to, message);
                 }
@@ -153,7 +153,7 @@ impl Blind {
     }
 
     /// Answers an assignment with an update of no steps, in the place of a child that has no part in the sum.
-    fn void(&mut self, cx: &Cx, child: NodeId, given: Head, out: &mut Effects) {
+    fn void(&mut self, cx: &Cx, child: NodeId, given: Head, out: &mut Actions) {
         let detail = Progress { clock: 0, era: Task::from(given.detail).era }.into();
         let head = Head { base: given.version, samples: 0, steps: 0, detail, ..given };
         let len = self.state.round.as_ref().map_or(0, |round| round.len);
@@ -161,8 +161,8 @@ impl Blind {
     }
 
     /// Leaves out a child that has sent what is of no use.
-    fn exclude(&mut self, cx: &Cx, child: NodeId, values: usize, out: &mut Effects) {
-        out.push(Effect::Noticed { from: child, what: Strange::Length(values) });
+    fn exclude(&mut self, cx: &Cx, child: NodeId, values: usize, out: &mut Actions) {
+        out.push(Action::Noticed { from: child, what: Strange::Length(values) });
         self.lose(child);
         let given = self.state.round.as_ref().and_then(|round| round.given.get(&child).copied());
         if let Some(given) = given {
@@ -171,13 +171,13 @@ impl Blind {
     }
 
     /// Hands the server inside an update.
-    fn tell(&mut self, cx: &Cx, from: NodeId, head: Head, tensor: Params, out: &mut Effects) {
+    fn tell(&mut self, cx: &Cx, from: NodeId, head: Head, tensor: Params, out: &mut Actions) {
         let message = Message::with(UPDATE, head, "mean", Data::Dense(tensor));
         self.pass_on(cx, Event::Received { from, message }, out);
     }
 
     /// A child is given a model; says whether it can still join the others on this version.
-    fn takes_part(&mut self, child: NodeId, assignment: &mut Message, out: &mut Effects) -> bool {
+    fn takes_part(&mut self, child: NodeId, assignment: &mut Message, out: &mut Actions) -> bool {
         let version = self.state.retries.round(assignment.head.version.0);
         put_round(&mut assignment.head, version);
         let round = self.state.round.get_or_insert_default();
@@ -189,7 +189,7 @@ impl Blind {
             };
             let before = std::mem::replace(round, Round { version, len, ..Round::default() });
             let given_up = before.masked.into_keys();
-            given_up.for_each(|from| out.push(Effect::Dropped { from, why: Why::Late }));
+            given_up.for_each(|from| out.push(Action::Dropped { from, why: Why::Late }));
         }
         if round.phase == Phase::Keys {
             round.members.insert(child);
@@ -210,7 +210,7 @@ impl Blind {
     }
 
     /// Goes on as soon as everybody has said what this phase is about.
-    fn advance(&mut self, cx: &Cx, out: &mut Effects) {
+    fn advance(&mut self, cx: &Cx, out: &mut Actions) {
         while let Some(round) = &mut self.state.round {
             let all = |has: &dyn Fn(&NodeId) -> bool| round.members.difference(&round.lost).all(has);
             let next = match round.phase {
@@ -254,7 +254,7 @@ impl Blind {
     }
 
     /// All keys are there: everybody gets them.
-    fn publish(round: &mut Round, out: &mut Effects) {
+    fn publish(round: &mut Round, out: &mut Actions) {
         round.members = round.present().collect();
         let mut roster = Vec::new();
         for (node, said) in std::mem::take(&mut round.heard) {
@@ -269,7 +269,7 @@ impl Blind {
     }
 
     /// All shares are there: each goes to whom it is for.
-    fn hand_on(round: &mut Round, sealed: usize, out: &mut Effects) {
+    fn hand_on(round: &mut Round, sealed: usize, out: &mut Actions) {
         round.members = round.present().collect();
         let mut bundles: BTreeMap<NodeId, Vec<u8>> =
             round.members.iter().map(|node| (*node, Vec::new())).collect();
@@ -290,7 +290,7 @@ impl Blind {
     }
 
     /// All masked updates are there that will come: asks for what unmasks their sum.
-    fn ask(round: &mut Round, out: &mut Effects) {
+    fn ask(round: &mut Round, out: &mut Actions) {
         let mut survivors = Vec::new();
         round.masked.keys().for_each(|node| entry(&mut survivors, *node, &[]));
         for node in round.present().collect::<Vec<_>>() {
@@ -300,7 +300,7 @@ impl Blind {
     }
 
     /// Enough shares are there: what is left of the masks in the sum is worked out and taken away.
-    fn unmask(&mut self, _: &Cx, out: &mut Effects) {
+    fn unmask(&mut self, _: &Cx, out: &mut Actions) {
         let needed = self.state.round.as_ref().map_or(0, |round| self.config.needed(round.keys.len()));
         let Some(round) = &mut self.state.round else { return };
         let place = |node: &NodeId| round.keys.keys().position(|known| known == node);
@@ -342,7 +342,7 @@ impl Blind {
     }
 
     /// The mean of all is known, and counts as what each of them has sent.
-    fn unmasked(&mut self, cx: &Cx, mean: &Params, out: &mut Effects) {
+    fn unmasked(&mut self, cx: &Cx, mean: &Params, out: &mut Actions) {
         let Some(round) = self.state.round.take() else { return };
         for (child, (head, _)) in round.masked {
             self.tell(cx, child, head, mean.clone(), out);
@@ -351,8 +351,8 @@ impl Blind {
     }
 
     /// A masked update; one that cannot be added to the others is as if its child were gone.
-    fn masked(&mut self, cx: &Cx, from: NodeId, message: Message, out: &mut Effects) {
-        let late = Effect::Dropped { from, why: Why::Late };
+    fn masked(&mut self, cx: &Cx, from: NodeId, message: Message, out: &mut Actions) {
+        let late = Action::Dropped { from, why: Why::Late };
         let Some(round) = &mut self.state.round else { return out.push(late) };
         let (head, data, _) = message.open();
         let fits = |data: &Data| match data {
@@ -417,7 +417,9 @@ impl SecureConfig {
 }
 
 impl Node for Blind {
-    fn on(&mut self, cx: &Cx, event: Event, out: &mut Effects) {
+    crate::released_node_methods!();
+
+    fn act(&mut self, cx: &Cx, event: Event, out: &mut Actions) {
         match event {
             Event::Received { from, message } if [KEYS, SHARES, OPEN].contains(&message.kind) => {
                 let Some(round) = &mut self.state.round else { return };
@@ -436,7 +438,7 @@ impl Node for Blind {
                     self.advance(cx, out);
                 } else if round.phase > Phase::Updates {
                     // Its update is in the sum; others must unmask that.
-                    out.push(Effect::Noticed { from, what: Strange::Length(said.len() / 4) });
+                    out.push(Action::Noticed { from, what: Strange::Length(said.len() / 4) });
                     round.lost.insert(from);
                     self.advance(cx, out);
                 } else {

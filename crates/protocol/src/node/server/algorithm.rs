@@ -3,7 +3,7 @@
 use super::Server;
 use super::state::Input;
 use crate::node::kinds::COLLECT;
-use crate::node::{Cx, Effects, Reason, uplink};
+use crate::node::{Actions, Cx, End, uplink};
 use crate::policy::algorithm::{
     Abilities, Context, Decision, Event, Layout, Report, Values, Weights, decode, encode,
 };
@@ -213,11 +213,11 @@ impl Server {
     }
 
     /// Does what goes with a verdict. A push comes before the replies, so that those wait for the parent's answer.
-    pub(super) fn obey_requests(&mut self, cx: &Cx, aggregates: bool, out: &mut Effects) {
+    pub(super) fn obey_requests(&mut self, cx: &Cx, aggregates: bool, out: &mut Actions) {
         let Some(algorithm) = &mut self.algorithm else { return };
         let requests = std::mem::take(&mut algorithm.requests);
         if let Err(problem) = algorithm.check(&requests) {
-            return self.finish(Reason::Failed(format!("the policy {problem}")), out);
+            return self.finish(End::failed(format!("the policy {problem}")), out);
         }
         for child in requests.collect {
             if let Some(known) = self.state.children.get(&child).filter(|known| known.busy) {

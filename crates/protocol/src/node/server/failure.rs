@@ -1,7 +1,7 @@
 //! A job whose update never comes. The policy hears that its client is lost and is back at once, so that it needs no further event.
 
 use super::Server;
-use crate::node::{Cx, Effect, Effects, Metric};
+use crate::node::{Action, Actions, Cx, Metric};
 use crate::policy::PolicyEvent;
 use hcddl_domain::{Era, NodeId, Version};
 
@@ -9,13 +9,13 @@ use hcddl_domain::{Era, NodeId, Version};
 pub const FAILED_JOBS: &str = "failed_jobs";
 
 impl Server {
-    pub(super) fn job_failed(&mut self, cx: &Cx, child: NodeId, job: (Era, Version), out: &mut Effects) {
+    pub(super) fn job_failed(&mut self, cx: &Cx, child: NodeId, job: (Era, Version), out: &mut Actions) {
         let known = &self.state.children[&child];
         // The policy no longer waits for a job that was cancelled or replaced.
         if !known.busy || (known.era, known.holds) != job {
             return;
         }
-        out.push(Effect::Record(Metric { name: FAILED_JOBS.into(), value: 1.0 }));
+        out.push(Action::Record(Metric { name: FAILED_JOBS.into(), value: 1.0 }));
         self.state.children.change(child, |known| (known.alive, known.busy) = (false, false));
         if let Some(Some(grant)) = self.state.grants.get_mut(&child) {
             // It may have missed a fragment, so its next model is a whole one.
@@ -38,7 +38,7 @@ impl Server {
     ///
     /// A client whose failure has ended the round is there when the next one begins. Otherwise the slowest client would miss two
     /// rounds for each failure, and the others one.
-    pub(super) fn tell_commit(&mut self, cx: &Cx, out: &mut Effects) {
+    pub(super) fn tell_commit(&mut self, cx: &Cx, out: &mut Actions) {
         let returning = self.state.returning.take();
         if let Some(child) = returning {
             self.readmit(child);

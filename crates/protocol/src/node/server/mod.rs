@@ -22,15 +22,15 @@ mod update;
 pub use algorithm::AlgorithmConfig;
 #[doc(hidden)]
 pub use failure::FAILED_JOBS;
-pub(super) use quorum::REPEAT;
 #[doc(hidden)]
-pub use quorum::{PAUSED_S, PAUSES, Quorum};
+pub use quorum::Quorum;
+pub(super) use quorum::REPEAT;
 pub use state::ServerState;
 
 use super::kinds::{CANCEL, GO_ON, SEND};
 use super::uplink::{self, Uplink, UplinkConfig};
 use super::work::{OptState, Outcome, UpdateKind};
-use super::{Cx, Effects, Event, Jobs, Node, NodeState};
+use super::{Actions, Cx, Event, Jobs, Node, NodeState};
 use crate::attack::Lie;
 use crate::policy::algorithm::Event as AlgorithmEvent;
 use crate::policy::fold::{Counting, FoldRule};
@@ -274,7 +274,7 @@ impl Server {
     ///
     /// Losses and returns queue with the updates, though they could be told at once: the policy hears everything in the
     /// order in which it happened, so an update of before a loss is not one of a child that is not there.
-    fn pump(&mut self, cx: &Cx, out: &mut Effects) {
+    fn pump(&mut self, cx: &Cx, out: &mut Actions) {
         let is_mixing = |uplink: &Option<Uplink>| uplink.as_ref().is_some_and(Uplink::is_mixing);
         while self.state.folding.is_none()
             && !self.state.finished
@@ -323,7 +323,7 @@ impl Server {
         }
     }
 
-    fn obey(&mut self, cx: &Cx, verdict: Verdict, out: &mut Effects) {
+    fn obey(&mut self, cx: &Cx, verdict: Verdict, out: &mut Actions) {
         for (id, why) in verdict.dropped {
             self.drop_update(id, why, out);
         }
@@ -347,7 +347,7 @@ impl Server {
     }
 
     /// Tells children to stop, to go on, or to send.
-    fn command(&mut self, cancel: &BTreeSet<NodeId>, orders: &BTreeMap<NodeId, Order>, out: &mut Effects) {
+    fn command(&mut self, cancel: &BTreeSet<NodeId>, orders: &BTreeMap<NodeId, Order>, out: &mut Actions) {
         for &child in cancel {
             self.state.children.change(child, |known| known.busy = false);
             let known = &self.state.children[&child];
@@ -374,7 +374,7 @@ impl Server {
     }
 
     /// A job ended: one of the server's own, or of its uplink.
-    fn done(&mut self, cx: &Cx, job: JobId, outcome: Outcome, out: &mut Effects) {
+    fn done(&mut self, cx: &Cx, job: JobId, outcome: Outcome, out: &mut Actions) {
         let state = &mut self.state;
         let outcome = match outcome {
             Outcome::Folded(folded) => match state.folding.take_if(|folding| folding.job == job) {
@@ -397,7 +397,7 @@ impl Server {
 
     /// A neighbour is lost or back. A child gets nothing more from the moment of its loss, and something again only
     /// once the policy has heard of both.
-    fn neighbour_changed(&mut self, cx: &Cx, child: NodeId, alive: bool, out: &mut Effects) {
+    fn neighbour_changed(&mut self, cx: &Cx, child: NodeId, alive: bool, out: &mut Actions) {
         self.note_presence(cx, child, alive, out);
         if !self.state.children.contains_key(&child) {
             if !alive {
@@ -438,7 +438,9 @@ fn newcomer(config: &ServerConfig, child: NodeId) -> Child {
 }
 
 impl Node for Server {
-    fn on(&mut self, cx: &Cx, event: Event, out: &mut Effects) {
+    crate::released_node_methods!();
+
+    fn act(&mut self, cx: &Cx, event: Event, out: &mut Actions) {
         if self.state.finished {
             return;
         }
@@ -468,7 +470,7 @@ impl Node for Server {
             }
             Event::Up(node) => self.neighbour_changed(cx, node, true, out),
             Event::Down(node) => self.neighbour_changed(cx, node, false, out),
-            Event::Stop(reason) => self.finish(reason, out),
+            Event::Stop(reason) => self.finish((&reason).into(), out),
             Event::Reconnected(_) => {}
         }
         if self.behaviour.has(Legacy::AdoptionsAreVersions) {

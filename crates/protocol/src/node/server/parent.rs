@@ -2,7 +2,7 @@
 
 use super::Server;
 use crate::node::uplink::{self, Below, Uplink};
-use crate::node::{Cx, Effects};
+use crate::node::{Actions, Cx};
 use crate::policy::PolicyEvent;
 use hcddl_domain::behaviour::Legacy;
 use hcddl_domain::{Message, Params, Version};
@@ -37,7 +37,7 @@ impl Server {
         postpones
     }
 
-    pub(super) fn heard_parent(&mut self, cx: &Cx, message: Message, out: &mut Effects) {
+    pub(super) fn heard_parent(&mut self, cx: &Cx, message: Message, out: &mut Actions) {
         let was_postponing = self.state.postponed.is_some();
         if message.kind == crate::node::kinds::ASSIGN {
             if self.passes_steps {
@@ -54,7 +54,7 @@ impl Server {
     }
 
     /// Tells the uplink something, if there is one, and does what it answers.
-    pub(super) fn tell_uplink(&mut self, cx: &Cx, input: uplink::Input<'_>, out: &mut Effects) {
+    pub(super) fn tell_uplink(&mut self, cx: &Cx, input: uplink::Input<'_>, out: &mut Actions) {
         let Some(uplink) = &mut self.uplink else { return };
         let state = &mut self.state;
         let children = &state.children;

@@ -5,16 +5,12 @@
 use super::Server;
 use super::state::Input;
 use crate::node::end::End;
-use crate::node::{Cx, Effect, Effects, Metric};
+use crate::node::{Action, Actions, Cx, Metric, Pause};
 use crate::policy::{PolicyEvent, TimerRequest, Why};
 use hcddl_domain::{Head, Kind, Message, NodeId, Span, Time, Token, UpdateId};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The metric that a server records when a pause begins.
-pub const PAUSES: &str = "pauses";
-/// The one that it records when the pause is over.
-pub const PAUSED_S: &str = "paused_s";
 pub(super) const PAUSE_TIMER: Token = Token(2);
 /// From a wrapper: the round cannot be completed.
 pub(in crate::node) const REPEAT: Token = Token(3);
@@ -73,7 +69,7 @@ impl Attendance {
     }
 }
 
-fn report(quorum: &Quorum, connected: u64, in_round: u64, out: &mut Effects) {
+fn report(quorum: &Quorum, connected: u64, in_round: u64, out: &mut Actions) {
     let head = Head { steps: connected, samples: in_round, ..Head::default() };
     quorum.reports_to.into_iter().for_each(|parent| out.send(parent, Message::control(PRESENT, head)));
 }
@@ -96,7 +92,7 @@ impl Server {
         Some((&self.quorum.as_ref()?.0, self.state.attendance.as_mut()?))
     }
 
-    pub(super) fn note_presence(&mut self, cx: &Cx, node: NodeId, is_there: bool, out: &mut Effects) {
+    pub(super) fn note_presence(&mut self, cx: &Cx, node: NodeId, is_there: bool, out: &mut Actions) {
         let Some(attendance) = &mut self.state.attendance else { return };
         if self.state.children.contains_key(&node) {
             attendance.is_disturbed |=
@@ -105,7 +101,7 @@ impl Server {
         self.count_workers(cx, out);
     }
 
-    pub(super) fn note_report(&mut self, cx: &Cx, from: NodeId, head: &Head, out: &mut Effects) {
+    pub(super) fn note_report(&mut self, cx: &Cx, from: NodeId, head: &Head, out: &mut Actions) {
         let Some((quorum, attendance)) = self.attendance() else { return };
         let before = attendance.workers(quorum, from);
         attendance.is_disturbed |= head.samples < before;
@@ -117,23 +113,26 @@ impl Server {
     }
 
     /// Begins or ends a pause.
-    pub(super) fn count_workers(&mut self, cx: &Cx, out: &mut Effects) {
+    pub(super) fn count_workers(&mut self, cx: &Cx, out: &mut Actions) {
         let children = self.config.children.len();
         let Some((quorum, attendance)) = self.attendance() else { return };
         let present = attendance.present(quorum, children);
         report(quorum, present, present, out);
-        let record = |name: &'static str, value| Effect::Record(Metric { name: name.into(), value });
         if present < quorum.needed && attendance.paused_since.is_none() {
             (attendance.paused_since, attendance.is_disturbed) = (Some(cx.now), true);
-            out.0.extend([record(PAUSES, 1.0), Effect::SetTimer { after: quorum.limit, token: PAUSE_TIMER }]);
+            out.0.extend([
+                Action::Pause(Pause::Begins),
+                Action::SetTimer { after: quorum.limit, token: PAUSE_TIMER },
+            ]);
         } else if let Some(since) = attendance.paused_since.take_if(|_| present >= quorum.needed) {
-            out.0.extend([record(PAUSED_S, cx.now.since(since).seconds()), Effect::ClearTimer(PAUSE_TIMER)]);
+            let seconds = cx.now.since(since).seconds();
+            out.0.extend([Action::Pause(Pause::Ends { seconds }), Action::ClearTimer(PAUSE_TIMER)]);
         }
     }
 
-    pub(super) fn stop_waiting(&mut self, out: &mut Effects) {
+    pub(super) fn stop_waiting(&mut self, out: &mut Actions) {
         if let Some((quorum, Attendance { paused_since: Some(_), .. })) = self.attendance() {
-            let reason = End::PauseExpired { cause: quorum.cause.clone(), is_relayed: false }.into();
+            let reason = End::PauseExpired { cause: quorum.cause.clone(), is_relayed: false };
             self.finish(reason, out);
         }
     }
@@ -143,7 +142,7 @@ impl Server {
     }
 
     /// Aggregates what the policy has chosen, if the quorum allows it.
-    pub(super) fn aggregate(&mut self, chosen: Vec<(UpdateId, f32)>, out: &mut Effects) {
+    pub(super) fn aggregate(&mut self, chosen: Vec<(UpdateId, f32)>, out: &mut Actions) {
         let (Some((quorum, _)), Some(attendance)) = (self.quorum.as_deref(), &mut self.state.attendance)
         else {
             return self.start_fold(chosen, out);
@@ -173,7 +172,7 @@ impl Server {
 
     /// Does what was withheld, unless the pause lasts. Returns whether the policy can take its next input.
     #[inline]
-    pub(super) fn release(&mut self, cx: &Cx, out: &mut Effects) -> bool {
+    pub(super) fn release(&mut self, cx: &Cx, out: &mut Actions) -> bool {
         let Some(attendance) = self.state.attendance.as_mut().filter(|own| own.withheld.is_some()) else {
             return true;
         };
@@ -188,13 +187,13 @@ impl Server {
         self.state.folding.is_none()
     }
 
-    fn repeat_round(&mut self, cx: &Cx, out: &mut Effects) {
+    fn repeat_round(&mut self, cx: &Cx, out: &mut Actions) {
         let pending: Vec<UpdateId> = self.state.pending.keys().copied().collect();
         pending.into_iter().for_each(|id| self.drop_update(id, Why::Late, out));
         let state = &mut self.state;
         while let Some(input) = state.inbox.pop_front() {
             if let Input::Update { from, .. } = input {
-                out.push(Effect::Dropped { from, why: Why::Late });
+                out.push(Action::Dropped { from, why: Why::Late });
             }
         }
         let (Some((_, unstarted)), Some(attendance)) = (self.quorum.as_deref(), &state.attendance) else {
@@ -218,6 +217,6 @@ impl Server {
             .expect("states that this policy saved");
         state.time.request(cx.now, TimerRequest::Clear, out);
         state.inbox.push_back(Input::Event(PolicyEvent::Start));
-        out.push(Effect::Record(Metric { name: "rounds_repeated".into(), value: 1.0 }));
+        out.push(Action::Record(Metric { name: "rounds_repeated".into(), value: 1.0 }));
     }
 }

@@ -2,7 +2,7 @@
 //! while the children wait for the parent's model.
 
 use super::POLICY_TIMER;
-use crate::node::{Effect, Effects};
+use crate::node::{Action, Actions};
 use crate::policy::TimerRequest;
 use hcddl_domain::{Span, Time};
 use serde::{Deserialize, Serialize};
@@ -24,15 +24,15 @@ impl PolicyTime {
     }
 
     /// Does what the policy wants of its timer.
-    pub fn request(&mut self, now: Time, request: TimerRequest, out: &mut Effects) {
+    pub fn request(&mut self, now: Time, request: TimerRequest, out: &mut Actions) {
         match request {
             TimerRequest::After(after) => {
                 self.due = Some(self.at(now) + after);
-                out.push(Effect::SetTimer { after, token: POLICY_TIMER });
+                out.push(Action::SetTimer { after, token: POLICY_TIMER });
             }
             TimerRequest::Clear => {
                 self.due = None;
-                out.push(Effect::ClearTimer(POLICY_TIMER));
+                out.push(Action::ClearTimer(POLICY_TIMER));
             }
         }
     }
@@ -45,7 +45,7 @@ impl PolicyTime {
     }
 
     /// Stands still while children wait.
-    pub fn follow(&mut self, now: Time, children_wait: bool, out: &mut Effects) {
+    pub fn follow(&mut self, now: Time, children_wait: bool, out: &mut Actions) {
         match self.since {
             None if children_wait => self.since = Some(now),
             Some(since) if !children_wait => {
@@ -53,7 +53,7 @@ impl PolicyTime {
                 self.since = None;
                 if let Some(due) = self.due {
                     let after = due.since(self.at(now));
-                    out.push(Effect::SetTimer { after, token: POLICY_TIMER });
+                    out.push(Action::SetTimer { after, token: POLICY_TIMER });
                 }
             }
             _ => {}

@@ -9,7 +9,7 @@ use crate::node::kinds::{ASK, ASSIGN, FAILED, PULL, READY, UPDATE};
 use crate::node::parts::update_name;
 use crate::node::uplink::{self, Uplink};
 use crate::node::work::{Fold, FoldInput, Folded, Work};
-use crate::node::{Commit, Contribution, Cx, Effect, Effects, Reason};
+use crate::node::{Action, Actions, Commit, Contribution, Cx, End};
 use crate::policy::algorithm::decode;
 use crate::policy::fold::{Demands, Liars, Screen, Sender, Served};
 use crate::policy::{Assignment, PolicyEvent, UpdateMeta, Why};
@@ -27,7 +27,7 @@ const SAMPLES_MAX: u64 = 1 << 40;
 /// What children say, until it waits for the policy.
 impl Server {
     /// A child says something: it pulls a model, or sends an update.
-    pub(super) fn heard_child(&mut self, cx: &Cx, from: NodeId, message: Message, out: &mut Effects) {
+    pub(super) fn heard_child(&mut self, cx: &Cx, from: NodeId, message: Message, out: &mut Actions) {
         if message.kind == PULL {
             // Only what was offered since the child was last lost, and only once.
             if let Some(Some(grant)) = self.state.grants.get_mut(&from)
@@ -56,7 +56,7 @@ impl Server {
                 // It answers a model from before the child, or this server, was lost. The policy has been told that
                 // this work is not coming and may have given the child other work since: to fold it would leave the
                 // child with two models to train on, and there is no snapshot of its own for it.
-                out.push(Effect::Dropped { from, why: Why::Late });
+                out.push(Action::Dropped { from, why: Why::Late });
                 return;
             }
             match (tensor, self.config.codec_up) {
@@ -83,7 +83,7 @@ impl Server {
         from: NodeId,
         mut head: Head,
         (mut tensor, mut beside): (Params, ThinVec<Params>),
-        out: &mut Effects,
+        out: &mut Actions,
     ) {
         let len = self.state.model.len();
         let fragment = self.fragment(head.version).len();
@@ -101,17 +101,17 @@ impl Server {
                 .or((beside.len() != expected).then_some(beside.len() * len)),
         });
         if has_values && !beside.iter().all(|vector| vector.largest().is_finite()) {
-            out.push(Effect::Noticed { from, what: Strange::NotFinite });
+            out.push(Action::Noticed { from, what: Strange::NotFinite });
             (head.samples, head.steps) = (0, 0);
         }
         if let Some(found) = strange {
-            out.push(Effect::Noticed { from, what: Strange::Length(found) });
+            out.push(Action::Noticed { from, what: Strange::Length(found) });
             (head.samples, head.steps) = (0, 0);
             let nothing = self.state.model.zeros();
             (tensor, beside) = (nothing.part(&(0..fragment)), thin_vec![nothing; expected]);
         }
         if head.base > self.state.version {
-            out.push(Effect::Noticed { from, what: Strange::Version(head.base.0) });
+            out.push(Action::Noticed { from, what: Strange::Version(head.base.0) });
             head.base = self.state.version;
         }
         head.samples = head.samples.min(SAMPLES_MAX);
@@ -163,7 +163,7 @@ impl Server {
 /// From chosen updates to a new version.
 impl Server {
     /// Puts the chosen updates in the order of their fold, and drops those that have no part in it.
-    fn line_up(&mut self, chosen: &mut Vec<(UpdateId, f32)>, len: usize, out: &mut Effects) {
+    fn line_up(&mut self, chosen: &mut Vec<(UpdateId, f32)>, len: usize, out: &mut Actions) {
         let ServerState { pending, held, contributors, .. } = &mut self.state;
         // An asynchronous server comes here for every update.
         if let [(only, _)] = &chosen[..] {
@@ -187,16 +187,16 @@ impl Server {
     }
 
     /// Forgets a pending update, and says so.
-    pub(super) fn drop_update(&mut self, id: UpdateId, why: Why, out: &mut Effects) {
+    pub(super) fn drop_update(&mut self, id: UpdateId, why: Why, out: &mut Actions) {
         let meta = self.state.pending.remove(&id).expect("a policy drops pending updates only");
         self.state.held.remove(&id);
         if let Some(algorithm) = &mut self.algorithm {
             algorithm.state.reports.remove(&id);
         }
-        out.push(Effect::Dropped { from: meta.from, why });
+        out.push(Action::Dropped { from: meta.from, why });
     }
 
-    pub(super) fn start_fold(&mut self, mut chosen: Vec<(UpdateId, f32)>, out: &mut Effects) {
+    pub(super) fn start_fold(&mut self, mut chosen: Vec<(UpdateId, f32)>, out: &mut Actions) {
         let fragment = self.fragment(self.state.version);
         self.line_up(&mut chosen, fragment.len(), out);
         let (has_rule, mut screened) = (self.has_rule(), Vec::new());
@@ -272,18 +272,18 @@ impl Server {
         }
     }
 
-    pub(super) fn folded(&mut self, cx: &Cx, folding: Folding, mut folded: Folded, out: &mut Effects) {
+    pub(super) fn folded(&mut self, cx: &Cx, folding: Folding, mut folded: Folded, out: &mut Actions) {
         let Folding { mut contributions, steps, origin, screened, .. } = folding;
         if !screened.is_empty() {
             folded = match self.apply_rule(cx, screened, folded) {
                 Ok(folded) => folded,
                 Err(error) => {
-                    return self.finish(Reason::Failed(format!("the policy's rule failed: {error}")), out);
+                    return self.finish(End::failed(format!("the policy's rule failed: {error}")), out);
                 }
             };
         }
         for (place, what) in &folded.strange {
-            out.push(Effect::Noticed { from: contributions[*place].node, what: *what });
+            out.push(Action::Noticed { from: contributions[*place].node, what: *what });
         }
         if folded.weights.is_empty() {
             // Nothing of it could be used. As with void updates the commit has them all, with weight 0.
@@ -291,7 +291,7 @@ impl Server {
         } else if !folded.strange.is_empty() {
             let mut refused = (0..).map(|place| folded.strange.contains(&(place, Strange::NotFinite)));
             for part in contributions.extract_if(.., |_| refused.next() == Some(true)) {
-                out.push(Effect::Dropped { from: part.node, why: Why::NotFinite });
+                out.push(Action::Dropped { from: part.node, why: Why::NotFinite });
             }
         }
         self.state.model = folded.model;
@@ -309,13 +309,13 @@ impl Server {
             out,
         );
         let version = self.state.version;
-        out.push(Effect::Commit(Commit {
+        out.push(Action::Commit(Commit {
             version,
             contributors: contributions,
             model: self.state.model.clone(),
         }));
         if self.uplink.is_none() && self.config.rounds.is_some_and(|rounds| version.0 >= rounds) {
-            self.finish(Reason::Rounds, out);
+            self.finish(End::Rounds, out);
             return;
         }
         if !(self.has_barrier && self.postpones(PolicyEvent::Folded)) {
@@ -325,16 +325,16 @@ impl Server {
         self.pump(cx, out);
     }
 
-    pub(super) fn finish(&mut self, reason: Reason, out: &mut Effects) {
+    pub(super) fn finish(&mut self, reason: End, out: &mut Actions) {
         self.state.finished = true;
-        out.push(Effect::Finish(reason));
+        out.push(Action::Finish(reason));
     }
 }
 
 /// Handing out models: at once or when the parent has answered, pushed or pulled, plain or coded.
 impl Server {
     /// Gives a child the current model, now or as soon as the parent has answered.
-    pub(super) fn reply(&mut self, child: NodeId, assignment: Assignment, out: &mut Effects) {
+    pub(super) fn reply(&mut self, child: NodeId, assignment: Assignment, out: &mut Actions) {
         if !self.state.children[&child].alive {
             return;
         }
@@ -344,7 +344,7 @@ impl Server {
         }
     }
 
-    pub(super) fn grant(&mut self, child: NodeId, assignment: Assignment, out: &mut Effects) {
+    pub(super) fn grant(&mut self, child: NodeId, assignment: Assignment, out: &mut Actions) {
         match self.config.traffic {
             Traffic::Pull => {
                 let sent = self.state.grants[&child].as_ref().and_then(|grant| grant.sent);
@@ -377,7 +377,7 @@ impl Server {
     }
 
     /// Sends the model, encoded once for each version if there is a codec.
-    pub(super) fn deliver(&mut self, child: NodeId, assignment: Assignment, out: &mut Effects) {
+    pub(super) fn deliver(&mut self, child: NodeId, assignment: Assignment, out: &mut Actions) {
         let data = match (&self.state.encoded, self.config.codec_down) {
             (_, None) => Data::Dense(self.state.model.part(&self.news(child))),
             (Some((version, data)), Some(_)) if *version == self.state.version => data.clone(),
@@ -419,7 +419,7 @@ impl Server {
         }
     }
 
-    pub(super) fn encoded(&mut self, data: Data, version: Version, out: &mut Effects) {
+    pub(super) fn encoded(&mut self, data: Data, version: Version, out: &mut Actions) {
         if !std::mem::take(&mut self.state.is_encoding_outdated) {
             self.state.encoded = Some((version, data));
         }

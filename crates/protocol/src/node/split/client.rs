@@ -1,7 +1,7 @@
 //! A client: makes its steps with its own layers, whoever else does.
 
 use super::{
-    Activations, BACK, Cx, Data, Detail, Effects, Event, Half, HalfMade, HalfStep, Head, JobId, Jobs, LAYERS,
+    Actions, Activations, BACK, Cx, Data, Detail, Event, Half, HalfMade, HalfStep, Head, JobId, Jobs, LAYERS,
     Message, Node, NodeId, NodeState, OUTPUTS, Outcome, RETURN, SLOPE, SplitState, TURN, Version, Work,
 };
 use serde::{Deserialize, Serialize};
@@ -54,7 +54,7 @@ impl Client {
         Self { config, state }
     }
 
-    fn forward(&mut self, out: &mut Effects) {
+    fn forward(&mut self, out: &mut Actions) {
         let (cursor, job) = (self.state.cursor, self.state.jobs.fresh());
         let Some(turn) = &mut self.state.turn else { return };
         turn.job = Some(job);
@@ -62,7 +62,7 @@ impl Client {
     }
 
     /// A part of a step is done, or the whole.
-    fn done(&mut self, job: JobId, outcome: Outcome, out: &mut Effects) {
+    fn done(&mut self, job: JobId, outcome: Outcome, out: &mut Actions) {
         let (cursor, parent) = (self.state.cursor, self.config.parent);
         let Some(turn) = self.state.turn.as_mut().filter(|turn| turn.job == Some(job)) else { return };
         match outcome {
@@ -113,7 +113,9 @@ impl Client {
 }
 
 impl Node for Client {
-    fn on(&mut self, _: &Cx, event: Event, out: &mut Effects) {
+    crate::released_node_methods!();
+
+    fn act(&mut self, _: &Cx, event: Event, out: &mut Actions) {
         match event {
             Event::Received { message, .. } if message.kind == TURN => {
                 let (head, layers, mut last) = message.open();

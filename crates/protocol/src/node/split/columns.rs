@@ -2,8 +2,8 @@
 //! begins anew when it is there again.
 
 use super::{
-    Activations, Commit, Contribution, Cx, Data, Detail, Effect, Effects, Event, Half, HalfMade, HalfStep,
-    Head, JobId, Jobs, LAYERS, Message, Node, NodeId, NodeState, OUTPUTS, Outcome, Params, Reason, SLOPE,
+    Action, Actions, Activations, Commit, Contribution, Cx, Data, Detail, End, Event, Half, HalfMade,
+    HalfStep, Head, JobId, Jobs, LAYERS, Message, Node, NodeId, NodeState, OUTPUTS, Outcome, Params, SLOPE,
     ServerConfig, SplitState, Strange, TURN, Version, Work, joined,
 };
 use crate::node::work::{Fold, FoldInput};
@@ -88,7 +88,7 @@ impl Columns {
     }
 
     /// Begins a round if everybody is there.
-    fn begin(&mut self, out: &mut Effects) {
+    fn begin(&mut self, out: &mut Actions) {
         let state = &mut self.state;
         state.round = None;
         if !state.lost.is_empty() {
@@ -112,7 +112,7 @@ impl Columns {
     }
 
     /// A client's outputs have come; those of all are added up.
-    fn outputs(&mut self, client: NodeId, message: Message, out: &mut Effects) {
+    fn outputs(&mut self, client: NodeId, message: Message, out: &mut Actions) {
         let Some((_, activations)) = super::outputs(message) else { return };
         let Some(round) = &mut self.state.round else { return };
         round.came.insert(client, activations);
@@ -132,7 +132,7 @@ impl Columns {
     }
 
     /// The outputs of the first layer are there: the other layers make their step.
-    fn added(&mut self, labelled: Activations, values: Params, out: &mut Effects) {
+    fn added(&mut self, labelled: Activations, values: Params, out: &mut Actions) {
         let (client, job) = (self.config.clients[0], self.state.jobs.fresh());
         let Some(round) = &mut self.state.round else { return };
         round.working = Some(job);
@@ -141,7 +141,7 @@ impl Columns {
         out.run(job, Work::Half(Box::new(HalfStep::Middle { own, client, cursor, activations })));
     }
 
-    fn stepped(&mut self, made: HalfMade, out: &mut Effects) {
+    fn stepped(&mut self, made: HalfMade, out: &mut Actions) {
         let Some(round) = &mut self.state.round else { return };
         match made {
             HalfMade::Middle { own, slope, loss } => {
@@ -159,7 +159,7 @@ impl Columns {
     }
 
     /// A client has made all its steps; when all have, there is a new version.
-    fn turn_over(&mut self, client: NodeId, message: Message, out: &mut Effects) {
+    fn turn_over(&mut self, client: NodeId, message: Message, out: &mut Actions) {
         let Some(place) = self.config.clients.iter().position(|known| *known == client) else { return };
         let (head, layers) = match super::layers(message, self.state.parts[place].len()) {
             Ok(found) => found,
@@ -185,25 +185,27 @@ impl Columns {
         (state.top, state.cursor, state.version) = (top.params, state.cursor + steps, base.next());
         state.parts = done.into_values().map(|(_, layers)| layers).collect();
         let model = state.model();
-        out.push(Effect::Commit(Commit { version: state.version, contributors, model }));
+        out.push(Action::Commit(Commit { version: state.version, contributors, model }));
         if self.config.rounds.is_some_and(|rounds| state.version.0 >= rounds) {
             state.finished = true;
-            return out.push(Effect::Finish(Reason::Rounds));
+            return out.push(Action::Finish(End::Rounds));
         }
         self.begin(out);
     }
 
     /// Without a client's features nobody can go on, and these are of no use.
-    fn refuse(&mut self, client: NodeId, what: Strange, out: &mut Effects) {
-        out.push(Effect::Noticed { from: client, what });
+    fn refuse(&mut self, client: NodeId, what: Strange, out: &mut Actions) {
+        out.push(Action::Noticed { from: client, what });
         self.state.finished = true;
         let why = format!("{client} sent unusable values, and no other worker holds its features");
-        out.push(Effect::Finish(Reason::Failed(why)));
+        out.push(Action::Finish(End::failed(why)));
     }
 }
 
 impl Node for Columns {
-    fn on(&mut self, _: &Cx, event: Event, out: &mut Effects) {
+    crate::released_node_methods!();
+
+    fn act(&mut self, _: &Cx, event: Event, out: &mut Actions) {
         if self.state.finished {
             return;
         }
@@ -243,7 +245,7 @@ impl Node for Columns {
             }
             Event::Stop(reason) => {
                 self.state.finished = true;
-                out.push(Effect::Finish(reason));
+                out.push(Action::Finish(End::from(&reason)));
             }
             _ => {}
         }

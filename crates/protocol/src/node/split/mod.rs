@@ -31,7 +31,7 @@ mod together;
 mod turns;
 
 use super::work::{HalfMade, HalfStep};
-use super::{Commit, Contribution, Cx, Effect, Effects, Event, Jobs, Node, NodeState, Outcome, Reason, Work};
+use super::{Action, Actions, Commit, Contribution, Cx, End, Event, Jobs, Node, NodeState, Outcome, Work};
 use crate::policy::fold::Counting;
 use hcddl_domain::work::{Activations, Half};
 use hcddl_domain::{Data, Detail, Head, JobId, Kind, Message, NodeId, Params, Strange, Version};

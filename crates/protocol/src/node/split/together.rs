@@ -1,9 +1,9 @@
 //! A server whose clients train at the same time, each with copies of all layers.
 
 use super::{
-    Activations, Commit, Contribution, Cx, Data, Effect, Effects, Event, Half, HalfMade, HalfStep, Head,
-    JobId, Jobs, LAYERS, Message, Node, NodeId, NodeState, OUTPUTS, Outcome, Params, Reason, SLOPE,
-    ServerConfig, SplitState, Strange, TURN, Version, Work, joined,
+    Action, Actions, Activations, Commit, Contribution, Cx, Data, End, Event, Half, HalfMade, HalfStep, Head,
+    JobId, Jobs, LAYERS, Message, Node, NodeId, NodeState, OUTPUTS, Outcome, Params, SLOPE, ServerConfig,
+    SplitState, Strange, TURN, Version, Work, joined,
 };
 use crate::node::work::{Fold, FoldInput};
 use crate::policy::fold::FoldRule;
@@ -84,7 +84,7 @@ impl Together {
     }
 
     /// Begins a round with all who are there; without any it waits for one.
-    fn begin(&mut self, out: &mut Effects) {
+    fn begin(&mut self, out: &mut Actions) {
         let state = &mut self.state;
         let here = self.config.clients.iter().filter(|client| !state.lost.contains(client));
         let copies = |client: &NodeId| (*client, Copies { top: Half::new(state.top.clone()), done: None });
@@ -97,7 +97,7 @@ impl Together {
     }
 
     /// Makes the next step that a client waits for, one at a time.
-    fn work(&mut self, out: &mut Effects) {
+    fn work(&mut self, out: &mut Actions) {
         let state = &mut self.state;
         while state.working.is_none()
             && let Some((client, cursor, activations)) = state.waiting.pop_front()
@@ -109,7 +109,7 @@ impl Together {
         }
     }
 
-    fn stepped(&mut self, client: NodeId, made: HalfMade, out: &mut Effects) {
+    fn stepped(&mut self, client: NodeId, made: HalfMade, out: &mut Actions) {
         match made {
             HalfMade::Middle { own, slope, loss } => {
                 if let Some(copies) = self.state.clients.get_mut(&client) {
@@ -124,7 +124,7 @@ impl Together {
         self.work(out);
     }
 
-    fn turn_over(&mut self, client: NodeId, message: Message, out: &mut Effects) {
+    fn turn_over(&mut self, client: NodeId, message: Message, out: &mut Actions) {
         match super::layers(message, self.state.front.len()) {
             Ok((Head { samples, loss, .. }, layers)) => {
                 if let Some(copies) = self.state.clients.get_mut(&client) {
@@ -137,7 +137,7 @@ impl Together {
     }
 
     /// When everybody has answered, the mean of the copies is the next model, each by its samples.
-    fn combine(&mut self, out: &mut Effects) {
+    fn combine(&mut self, out: &mut Actions) {
         let state = &mut self.state;
         if state.folding.is_some() || state.clients.is_empty() {
             return;
@@ -164,7 +164,7 @@ impl Together {
         mut contributors: Vec<Contribution>,
         weights: &[f32],
         model: Params,
-        out: &mut Effects,
+        out: &mut Actions,
     ) {
         let state = &mut self.state;
         contributors.iter_mut().zip(weights).for_each(|(part, weight)| part.weight = *weight);
@@ -172,22 +172,22 @@ impl Together {
         state.front = model.part(&(0..front));
         state.top = model.part(&(front..model.len()));
         state.version = state.version.next();
-        out.push(Effect::Commit(Commit { version: state.version, contributors, model }));
+        out.push(Action::Commit(Commit { version: state.version, contributors, model }));
         if self.config.rounds.is_some_and(|rounds| state.version.0 >= rounds) {
             state.finished = true;
-            return out.push(Effect::Finish(Reason::Rounds));
+            return out.push(Action::Finish(End::Rounds));
         }
         self.begin(out);
     }
 
     /// A client that sends what would spoil the model takes no part any more.
-    fn refuse(&mut self, client: NodeId, what: Strange, out: &mut Effects) {
-        out.push(Effect::Noticed { from: client, what });
+    fn refuse(&mut self, client: NodeId, what: Strange, out: &mut Actions) {
+        out.push(Action::Noticed { from: client, what });
         self.lost(client, out);
     }
 
     /// The others go on without it.
-    fn lost(&mut self, client: NodeId, out: &mut Effects) {
+    fn lost(&mut self, client: NodeId, out: &mut Actions) {
         self.state.lost.insert(client);
         if self.state.clients.remove(&client).is_some() && self.state.folding.is_none() {
             if self.state.clients.is_empty() { self.begin(out) } else { self.combine(out) }
@@ -196,7 +196,9 @@ impl Together {
 }
 
 impl Node for Together {
-    fn on(&mut self, _: &Cx, event: Event, out: &mut Effects) {
+    crate::released_node_methods!();
+
+    fn act(&mut self, _: &Cx, event: Event, out: &mut Actions) {
         if self.state.finished {
             return;
         }
@@ -233,7 +235,7 @@ impl Node for Together {
             }
             Event::Stop(reason) => {
                 self.state.finished = true;
-                out.push(Effect::Finish(reason));
+                out.push(Action::Finish(End::from(&reason)));
             }
             _ => {}
         }

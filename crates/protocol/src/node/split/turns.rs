@@ -1,9 +1,9 @@
 //! A server whose clients take turns.
 
 use super::{
-    Activations, BACK, Commit, Contribution, Cx, Data, Effect, Effects, Event, Half, HalfMade, HalfStep,
-    Head, JobId, Jobs, LAYERS, Message, Node, NodeId, NodeState, OUTPUTS, Outcome, Params, RETURN, Reason,
-    SLOPE, ServerConfig, SplitState, Strange, TURN, Version, Work, joined,
+    Action, Actions, Activations, BACK, Commit, Contribution, Cx, Data, End, Event, Half, HalfMade, HalfStep,
+    Head, JobId, Jobs, LAYERS, Message, Node, NodeId, NodeState, OUTPUTS, Outcome, Params, RETURN, SLOPE,
+    ServerConfig, SplitState, Strange, TURN, Version, Work, joined,
 };
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
@@ -69,7 +69,7 @@ impl Server {
     }
 
     /// Gives the next client its turn; without any it waits for one.
-    fn next(&mut self, out: &mut Effects) {
+    fn next(&mut self, out: &mut Actions) {
         let state = &mut self.state;
         let here = |client: &&NodeId| !state.lost.contains(client);
         let after = self.config.clients.iter().filter(|client| state.last.is_none_or(|last| **client > last));
@@ -85,7 +85,7 @@ impl Server {
     }
 
     /// Outputs of the client's layers have come.
-    fn outputs(&mut self, client: NodeId, message: Message, out: &mut Effects) {
+    fn outputs(&mut self, client: NodeId, message: Message, out: &mut Actions) {
         let Some((cursor, activations)) = super::outputs(message) else { return };
         let own = self.state.top.clone();
         if self.state.end.is_none() {
@@ -96,7 +96,7 @@ impl Server {
     }
 
     /// The client's last layers have made their step.
-    fn back(&mut self, client: NodeId, message: Message, out: &mut Effects) {
+    fn back(&mut self, client: NodeId, message: Message, out: &mut Actions) {
         let (Some((cursor, activations)), (_, Some(Data::Dense(slope)), _)) =
             (self.state.open.take(), message.open())
         else {
@@ -106,7 +106,7 @@ impl Server {
         self.run(HalfStep::Between { own, client, cursor, activations, slope: Some(slope) }, out);
     }
 
-    fn run(&mut self, step: HalfStep, out: &mut Effects) {
+    fn run(&mut self, step: HalfStep, out: &mut Actions) {
         let job = self.state.jobs.fresh();
         self.state.job = Some(job);
         out.run(job, Work::Half(Box::new(step)));
@@ -121,7 +121,7 @@ impl Server {
     }
 
     /// A turn is over.
-    fn turn_over(&mut self, client: NodeId, message: Message, out: &mut Effects) {
+    fn turn_over(&mut self, client: NodeId, message: Message, out: &mut Actions) {
         let (Head { samples, loss, .. }, front, end) = match self.layers(message) {
             Ok(found) => found,
             Err(what) => return self.refuse(client, what, out),
@@ -133,22 +133,22 @@ impl Server {
         state.version = base.next();
         let contributors = vec![Contribution { node: client, base, weight: 1.0, samples, loss }];
         let model = state.model();
-        out.push(Effect::Commit(Commit { version: state.version, contributors, model }));
+        out.push(Action::Commit(Commit { version: state.version, contributors, model }));
         if self.config.rounds.is_some_and(|rounds| state.version.0 >= rounds) {
             state.finished = true;
-            return out.push(Effect::Finish(Reason::Rounds));
+            return out.push(Action::Finish(End::Rounds));
         }
         self.next(out);
     }
 
     /// A client that sends what would spoil the model gets no more turns.
-    fn refuse(&mut self, client: NodeId, what: Strange, out: &mut Effects) {
-        out.push(Effect::Noticed { from: client, what });
+    fn refuse(&mut self, client: NodeId, what: Strange, out: &mut Actions) {
+        out.push(Action::Noticed { from: client, what });
         self.lost(client, out);
     }
 
     /// The next one goes on with the layers of the last turn that ended.
-    fn lost(&mut self, client: NodeId, out: &mut Effects) {
+    fn lost(&mut self, client: NodeId, out: &mut Actions) {
         self.state.lost.insert(client);
         if self.state.client == Some(client) {
             (self.state.last, self.state.job) = (Some(client), None);
@@ -158,7 +158,9 @@ impl Server {
 }
 
 impl Node for Server {
-    fn on(&mut self, _: &Cx, event: Event, out: &mut Effects) {
+    crate::released_node_methods!();
+
+    fn act(&mut self, _: &Cx, event: Event, out: &mut Actions) {
         if self.state.finished {
             return;
         }
@@ -198,7 +200,7 @@ impl Node for Server {
             }
             Event::Stop(reason) => {
                 self.state.finished = true;
-                out.push(Effect::Finish(reason));
+                out.push(Action::Finish(End::from(&reason)));
             }
             _ => {}
         }

@@ -6,7 +6,7 @@ use super::{Answer, Below, Push, Uplink, UplinkPlan, combination};
 use crate::node::kinds::UPDATE;
 use crate::node::work::{FoldInput, UpdateKind, Work};
 use crate::node::worker::body_name;
-use crate::node::{Effects, Reason};
+use crate::node::{Actions, End};
 use crate::policy::fold::{FoldRule, Sum};
 use hcddl_domain::planted::Planted;
 use hcddl_domain::{Data, Head, Message, Params, Progress};
@@ -15,7 +15,7 @@ use std::sync::Arc;
 /// The way up: when a push is due, what it is made of, how it is coded.
 impl Uplink {
     /// A commit was noted: pushes if it is time to.
-    pub(super) fn committed(&mut self, below: &mut Below<'_>, out: &mut Effects) {
+    pub(super) fn committed(&mut self, below: &mut Below<'_>, out: &mut Actions) {
         let due = match self.config.plan.push {
             Push::Every(k) => self.state.commits.count >= k,
             Push::OnRequest => self.state.requested,
@@ -27,7 +27,7 @@ impl Uplink {
     }
 
     /// Pushes, and lets the children wait for the answer if they are to.
-    pub(super) fn push_and_wait(&mut self, below: &mut Below<'_>, out: &mut Effects) {
+    pub(super) fn push_and_wait(&mut self, below: &mut Below<'_>, out: &mut Actions) {
         // Also if the push has to wait: without it the parent does not answer, and to wait is to wait for that.
         if self.config.plan.wait {
             self.state.holdback.close();
@@ -38,7 +38,7 @@ impl Uplink {
     /// Merges aggregates that wait for a push into one.
     ///
     /// Not each with the next, as they come: a merge is a job that costs time, and most pushes need none.
-    fn merge(&mut self, below: &mut Below<'_>, out: &mut Effects) {
+    fn merge(&mut self, below: &mut Below<'_>, out: &mut Actions) {
         let commits = &mut self.state.commits;
         if !commits.are_many()
             || self.config.plan.window == UplinkPlan::UNBOUNDED
@@ -58,7 +58,7 @@ impl Uplink {
     ///
     /// What does not go out now needs no queue: it stays among the commits, and the answer that makes room lets the
     /// children go on, so another commit comes.
-    pub(super) fn push(&mut self, below: &mut Below<'_>, out: &mut Effects) {
+    pub(super) fn push(&mut self, below: &mut Below<'_>, out: &mut Actions) {
         let state = &mut self.state;
         let is_full = state.unanswered >= self.config.plan.window && !Planted::NoWindow.is_there();
         if !state.open && !Planted::HoleAfterLoss.is_there() || is_full {
@@ -115,7 +115,7 @@ impl Uplink {
     }
 
     /// Codes a push, if there is a codec, and sends it.
-    pub(super) fn encode(&mut self, tensor: Params, head: Head, below: &mut Below<'_>, out: &mut Effects) {
+    pub(super) fn encode(&mut self, tensor: Params, head: Head, below: &mut Below<'_>, out: &mut Actions) {
         let Some(codec) = self.config.codec_up else {
             self.send(Data::Dense(tensor), head, below, out);
             return;
@@ -128,14 +128,14 @@ impl Uplink {
     }
 
     /// Sends a push that is ready.
-    pub(super) fn send(&mut self, data: Data, head: Head, below: &mut Below<'_>, out: &mut Effects) {
+    pub(super) fn send(&mut self, data: Data, head: Head, below: &mut Below<'_>, out: &mut Actions) {
         let message = Message::with(UPDATE, head, body_name(self.config.plan.send), data);
         out.send(self.config.parent, message.and(std::mem::take(&mut self.state.beside)));
         self.push_if_due(below, out);
     }
 
     /// Starts the push that had to wait for another one, or for a merge.
-    pub(super) fn push_if_due(&mut self, below: &mut Below<'_>, out: &mut Effects) {
+    pub(super) fn push_if_due(&mut self, below: &mut Below<'_>, out: &mut Actions) {
         if std::mem::take(&mut self.state.due) && self.state.commits.count > 0 {
             self.push(below, out);
         }
@@ -147,7 +147,7 @@ impl Uplink {
     /// The parent has sent a model.
     ///
     /// Whatever an earlier one has come to is replaced by it: to adopt that first would only cost time.
-    pub(super) fn heard(&mut self, message: Message, below: &mut Below<'_>, out: &mut Effects) -> Answer {
+    pub(super) fn heard(&mut self, message: Message, below: &mut Below<'_>, out: &mut Actions) -> Answer {
         self.state.answers += 1;
         let head = message.head;
         match (message.bodies.into_iter().next().map(|b| b.data), self.config.codec_down) {
@@ -169,11 +169,11 @@ impl Uplink {
         model: Params,
         head: Head,
         below: &mut Below<'_>,
-        out: &mut Effects,
+        out: &mut Actions,
     ) -> Answer {
         let (got, expected) = (model.len(), below.model.len());
         if got != expected {
-            return Answer::Fail(Reason::Failed(format!(
+            return Answer::Fail(End::failed(format!(
                 "the parent sent a model of {got} values, expected {expected}"
             )));
         }
@@ -205,7 +205,7 @@ impl Uplink {
         mixing: Mixing,
         head: Head,
         below: &mut Below<'_>,
-        out: &mut Effects,
+        out: &mut Actions,
     ) -> Answer {
         let job = below.jobs.fresh();
         self.state.arriving = Some(Arriving::Mixing { job, head, mixing });
@@ -220,7 +220,7 @@ impl Uplink {
         mixing: Mixing,
         head: Head,
         below: &mut Below<'_>,
-        out: &mut Effects,
+        out: &mut Actions,
     ) -> Answer {
         match mixing {
             Mixing::Carrying { milestone } => self.adopt(tensor, milestone, head),
@@ -243,7 +243,7 @@ impl Uplink {
     }
 
     /// Takes the parent's model that came during the fold that has just ended.
-    pub(super) fn take_deferred(&mut self, below: &mut Below<'_>, out: &mut Effects) -> Answer {
+    pub(super) fn take_deferred(&mut self, below: &mut Below<'_>, out: &mut Actions) -> Answer {
         match self.state.take_deferred() {
             Some((model, head)) => self.take(model, head, below, out),
             None => Answer::Nothing,

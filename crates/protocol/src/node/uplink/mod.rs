@@ -20,7 +20,7 @@ pub use state::UplinkState;
 
 use super::kinds::{ASSIGN, COLLECT, PULL, READY};
 use super::work::{Fold, FoldInput, Outcome, UpdateKind, Work};
-use super::{Contribution, Effects, Jobs, Reason};
+use super::{Actions, Contribution, End, Jobs};
 use crate::policy::Assignment;
 use crate::policy::fold::FoldRule;
 use hcddl_domain::{JobId, Message, NodeId, Params, Version};
@@ -99,7 +99,7 @@ pub(super) enum Answer {
         waiting: BTreeMap<NodeId, Assignment>,
     },
     /// End the run.
-    Fail(Reason),
+    Fail(End),
 }
 
 impl Uplink {
@@ -166,7 +166,7 @@ impl Uplink {
     }
 
     /// Handles one input to its end.
-    pub fn on(&mut self, input: Input<'_>, mut below: Below<'_>, out: &mut Effects) -> Answer {
+    pub fn on(&mut self, input: Input<'_>, mut below: Below<'_>, out: &mut Actions) -> Answer {
         match input {
             Input::Heard(message) if message.kind == READY => {
                 out.send(self.config.parent, Message::control(PULL, message.head));
@@ -210,7 +210,7 @@ impl Uplink {
     }
 
     /// A job ended. It may be one of before a loss, whose result nobody wants any more.
-    fn done(&mut self, job: JobId, outcome: Outcome, below: &mut Below<'_>, out: &mut Effects) -> Answer {
+    fn done(&mut self, job: JobId, outcome: Outcome, below: &mut Below<'_>, out: &mut Actions) -> Answer {
         let state = &mut self.state;
         match outcome {
             Outcome::Decoded(model) => {

@@ -2,7 +2,7 @@
 
 use super::{GIVEN, NEVER, PATIENCE_TIMER, Peer};
 use crate::node::peer::Memory;
-use crate::node::{Effect, Effects, Reason};
+use crate::node::{Action, Actions, End};
 use crate::peer::{PATIENCE, RECOLLECTION};
 use hcddl_domain::{Data, Head, Message, NodeId, Params, Version};
 
@@ -20,15 +20,15 @@ impl Peer {
 
     /// If all peers were started again their models are gone, and everybody would wait for everybody else.
     /// A timer that runs goes on: neighbours that come and go would keep it from ever running down.
-    pub(super) fn despair(&mut self, out: &mut Effects) {
+    pub(super) fn despair(&mut self, out: &mut Actions) {
         if self.is_hopeless() && !std::mem::replace(&mut self.state.despairs, true) {
             let after = if self.state.memory.is_some() { RECOLLECTION } else { PATIENCE };
-            out.push(Effect::SetTimer { after, token: PATIENCE_TIMER });
+            out.push(Action::SetTimer { after, token: PATIENCE_TIMER });
         }
     }
 
     /// No neighbour has had a model for long.
-    pub(super) fn give_up(&mut self, out: &mut Effects) {
+    pub(super) fn give_up(&mut self, out: &mut Actions) {
         self.state.despairs = false;
         if !self.is_hopeless() {
             return;
@@ -37,13 +37,13 @@ impl Peer {
             Some(memory) => self.remember(*memory, 0, out),
             None => {
                 let why = "all remaining peers have restarted and none has a model; start the run again";
-                out.push(Effect::Finish(Reason::Failed(why.to_owned())));
+                out.push(Action::Finish(End::failed(why.to_owned())));
             }
         }
     }
 
     /// Goes on from its own model, in the round of the others if that is later.
-    pub(super) fn remember(&mut self, memory: Memory, round: u64, out: &mut Effects) {
+    pub(super) fn remember(&mut self, memory: Memory, round: u64, out: &mut Actions) {
         (self.state.opt, self.state.cursor) = (memory.opt, memory.cursor);
         self.adopt(memory.model, memory.round.max(round), out);
     }
@@ -54,7 +54,7 @@ impl Peer {
     }
 
     /// Tells somebody who is there (again) where this peer is, and what it has said in this round.
-    pub(super) fn greet(&mut self, to: NodeId, out: &mut Effects) {
+    pub(super) fn greet(&mut self, to: NodeId, out: &mut Actions) {
         self.state.has_met = true;
         if !self.says_models() || !self.state.has_said {
             let head = Head { version: Version(self.state.round), loss: f32::NAN, ..Head::default() };
@@ -66,7 +66,7 @@ impl Peer {
     }
 
     /// A peer that was started again goes on from a neighbour's model.
-    pub(super) fn adopt(&mut self, model: Params, round: u64, out: &mut Effects) {
+    pub(super) fn adopt(&mut self, model: Params, round: u64, out: &mut Actions) {
         self.state.idle = false;
         self.state.memory = None;
         self.state.model = model;
@@ -86,7 +86,7 @@ impl Peer {
         }
     }
 
-    pub(super) fn asked(&mut self, from: NodeId, out: &mut Effects) {
+    pub(super) fn asked(&mut self, from: NodeId, out: &mut Actions) {
         let was_unmet = self.state.lost.remove(&from);
         if self.is_blank() {
             self.state.since.insert(from, NEVER);

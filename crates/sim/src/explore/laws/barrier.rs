@@ -4,7 +4,7 @@ use super::{At, Law, LawRow, World};
 use hcddl_domain::NodeId;
 use hcddl_plan::plan::Role;
 use hcddl_protocol::node::kinds::FAILED;
-use hcddl_protocol::node::{Commit, Effect, Event};
+use hcddl_protocol::node::{Action, Commit, Event};
 use std::collections::{BTreeMap, BTreeSet};
 
 pub(super) const ROW: LawRow = LawRow {
@@ -68,8 +68,8 @@ impl Law for Barrier<'_> {
         Ok(())
     }
 
-    fn effect(&mut self, at: At, effect: &Effect) -> Result<(), String> {
-        if let (Effect::Dropped { from, .. }, Some(round)) = (effect, self.rounds.get_mut(&at.node)) {
+    fn effect(&mut self, at: At, effect: &Action) -> Result<(), String> {
+        if let (Action::Dropped { from, .. }, Some(round)) = (effect, self.rounds.get_mut(&at.node)) {
             round.dropped.insert(*from);
         }
         Ok(())

@@ -7,7 +7,7 @@ use hcddl_domain::{JobId, Message, NodeId, Params, Version};
 use hcddl_plan::plan::Role;
 use hcddl_protocol::node::kinds::ASSIGN;
 use hcddl_protocol::node::work::{Fold, Outcome, Work};
-use hcddl_protocol::node::{Commit, Effect, Event};
+use hcddl_protocol::node::{Action, Commit, Event};
 use hcddl_protocol::policy::fold::{self, FoldRule};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -141,8 +141,8 @@ impl Law for Folds<'_> {
         Ok(())
     }
 
-    fn effect(&mut self, at: At, effect: &Effect) -> Result<(), String> {
-        if let Effect::Run { job, work: Work::Fold(fold) } = effect
+    fn effect(&mut self, at: At, effect: &Action) -> Result<(), String> {
+        if let Action::Run { job, work: Work::Fold(fold) } = effect
             && self.servers.contains(&at.node)
             && fold.inputs.iter().all(|input| input.snapshot.is_some())
         {

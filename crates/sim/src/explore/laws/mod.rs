@@ -12,7 +12,7 @@ use hcddl_domain::{Choice, Lane, Message, NodeId, Time, Version};
 use hcddl_plan::measure::outcome::Summary;
 use hcddl_plan::plan::{Plan, Role};
 use hcddl_plan::registry::Registry;
-use hcddl_protocol::node::{Commit, Effect, Event};
+use hcddl_protocol::node::{Action, Commit, Event};
 use hcddl_protocol::policy::Claims;
 use serde::Serialize;
 use std::collections::BTreeMap;
@@ -85,7 +85,7 @@ pub trait Law: Send {
         Ok(())
     }
     /// A node wants anything but to send or to commit.
-    fn effect(&mut self, _at: At, _effect: &Effect) -> Result<(), String> {
+    fn effect(&mut self, _at: At, _effect: &Action) -> Result<(), String> {
         Ok(())
     }
     /// The run is over.

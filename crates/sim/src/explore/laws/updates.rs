@@ -5,7 +5,7 @@ use hcddl_domain::{Head, Message, NodeId, Version};
 use hcddl_plan::measure::outcome::Summary;
 use hcddl_plan::plan::Fault;
 use hcddl_protocol::node::kinds::{ASSIGN, CANCEL, FAILED, UPDATE};
-use hcddl_protocol::node::{Commit, Effect, Event};
+use hcddl_protocol::node::{Action, Commit, Event};
 use std::collections::{BTreeMap, BTreeSet};
 
 pub(super) const ONCE: LawRow = LawRow {
@@ -148,8 +148,8 @@ impl Law for Updates<'_> {
         Ok(())
     }
 
-    fn effect(&mut self, at: At, effect: &Effect) -> Result<(), String> {
-        if let Effect::Dropped { from, .. } = effect {
+    fn effect(&mut self, at: At, effect: &Action) -> Result<(), String> {
+        if let Action::Dropped { from, .. } = effect {
             self.drop_one(at.node, *from);
         }
         Ok(())

@@ -5,7 +5,7 @@ use hcddl_domain::{Message, NodeId, Token};
 use hcddl_plan::factory::Delivery;
 use hcddl_plan::plan::Plan;
 use hcddl_protocol::node::reliable::Reliable;
-use hcddl_protocol::node::{Cx, Effect, Effects, Event, Node, NodeState, Reason};
+use hcddl_protocol::node::{Action, Actions, Cx, Event, Node, NodeState, Reason};
 use hcddl_runtime::run::RunError;
 use hcddl_runtime::run::carrier::{Direct, Runner};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -39,11 +39,13 @@ struct Mailbox {
 }
 
 impl Node for Mailbox {
-    fn on(&mut self, cx: &Cx, event: Event, out: &mut Effects) {
+    hcddl_protocol::released_node_methods!();
+
+    fn act(&mut self, cx: &Cx, event: Event, out: &mut Actions) {
         let mut mail = self.mail.open();
         let notice = match event {
             Event::Timer(SEND) => {
-                return out.0.extend(mail.outgoing.take().map(|(to, message)| Effect::Send { to, message }));
+                return out.0.extend(mail.outgoing.take().map(|(to, message)| Action::Send { to, message }));
             }
             Event::Timer(WAKE) => Notice::Woken,
             Event::Timer(SLEEP) => Notice::Slept { node: cx.me },
@@ -54,7 +56,7 @@ impl Node for Mailbox {
             _ => return,
         };
         mail.notices.push(notice);
-        out.push(Effect::Finish(PAUSE));
+        out.push(Action::Finish((&PAUSE).into()));
     }
 
     fn save(&self) -> NodeState {
@@ -79,11 +81,11 @@ impl<'a> Mailboxes<'a> {
 }
 
 impl Runner for Mailboxes<'_> {
-    fn hand(&mut self, cx: &Cx, event: Event, out: &mut Effects) {
+    fn hand(&mut self, cx: &Cx, event: Event, out: &mut Actions) {
         self.nodes.hand(cx, event, out);
     }
 
-    async fn answer(&mut self, _: &mut Effects) -> Result<(), RunError> {
+    async fn answer(&mut self, _: &mut Actions) -> Result<(), RunError> {
         Ok(())
     }
 

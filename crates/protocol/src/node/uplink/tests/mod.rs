@@ -6,7 +6,7 @@ mod pushes;
 mod stored;
 
 use super::*;
-use crate::node::Effect;
+use crate::node::Action;
 use crate::node::transcript::{Names, coded, id, outcome, show_done, show_effect, show_end, show_message};
 use hcddl_domain::{Choice, Data, Era, Head, Progress};
 use std::fmt::Write;
@@ -77,11 +77,11 @@ impl Talk {
             clock: &|| 7,
             jobs: &mut self.jobs,
         };
-        let mut out = Effects::default();
+        let mut out = Actions::default();
         let answer = self.uplink.on(input, below, &mut out);
         for effect in out.0 {
             self.line('<', &show_effect(NAMES, &effect));
-            if let Effect::Run { job, work } = effect {
+            if let Action::Run { job, work } = effect {
                 self.running.insert(job, work);
             }
         }
