@@ -8,7 +8,7 @@ import re
 from collections.abc import Mapping
 from typing import Any
 
-from . import _hcddl
+from . import _hcddl, _policy_state
 from ._client_job import ClientJob
 from ._errors import HcddlError, warn
 from ._extend import Policy
@@ -49,7 +49,7 @@ class Adapter:
             return value if isinstance(value, bool) else bool(otherwise)
 
         kind: type = type(policy)
-        self._policy, self._name, self._is_saved = policy, kind.__name__, False
+        self._policy, self._name, self._is_checked = policy, kind.__name__, False
         self._code = code = code_of(kind)
         self.has_rule, self.has_client = "rule" in code.hooks, "client" in code.hooks
         owners = (policy, *(base for base in kind.__mro__ if base is not Policy))
@@ -86,6 +86,10 @@ class Adapter:
         values = {name: inspect.getattr_static(self._policy, name, None) for name in names}
         return {name: checksum(value) for name, value in values.items() if not hasattr(value, "__get__")}
 
+    def check(self) -> None:
+        _policy_state.check(self._policy)
+        self.check_options()
+
     def check_options(self) -> None:
         """A client runs on another machine, with an object of its own."""
         if changed := sorted(self._read_by_client().items() - self._options.items()):
@@ -101,9 +105,9 @@ class Adapter:
                 result = self._policy.rule(model, updates)
         else:
             result = self._policy.rule(model, updates)
-        if not self._is_saved:
-            self._is_saved = True
-            self._policy.save()
+        if not self._is_checked:
+            self._is_checked = True
+            _policy_state.check(self._policy)
         return as_weights(result, model, "the result of `rule`")
 
     def client(self, fields: tuple[Any, ...], trainer: Any) -> tuple[Weights, dict[str, Any], Any, Weights | None]:

@@ -103,23 +103,35 @@ def _slots(kind: type) -> list[str]:
     return [name for name in names if name not in ("__dict__", "__weakref__")]
 
 
+def attributes(owner: Any) -> dict[str, Any]:
+    in_slots = {name: getattr(owner, name) for name in _slots(type(owner)) if hasattr(owner, name)}
+    return {**getattr(owner, "__dict__", {}), **in_slots}
+
+
+def set_attributes(owner: Any, values: dict[str, Any]) -> None:
+    slots = _slots(type(owner))
+    # Not by `setattr`, which a frozen class refuses.
+    for name in [name for name in values if name in slots]:
+        object.__setattr__(owner, name, values.pop(name))
+    if values:
+        vars(owner).update(values)
+
+
+def as_text(values: dict[str, Any]) -> str:
+    return json.dumps(_packed(values))
+
+
 class _Stateful:
     """Keeps its attributes in checkpoints: numbers, texts, arrays, and lists, tuples, sets and dictionaries of them. With others,
     override `save` and `load`."""
 
     def save(self) -> str:
         """Its state as text, for a checkpoint."""
-        in_slots = {name: getattr(self, name) for name in _slots(type(self)) if hasattr(self, name)}
-        return json.dumps(_packed({**getattr(self, "__dict__", {}), **in_slots}))
+        return as_text(attributes(self))
 
     def load(self, state: str) -> None:
         """Continues from the text of `save`."""
-        values, slots = _unpacked(json.loads(state)), _slots(type(self))
-        # Not by `setattr`, which a frozen class refuses.
-        for name in [name for name in values if name in slots]:
-            object.__setattr__(self, name, values.pop(name))
-        if values:
-            vars(self).update(values)
+        set_attributes(self, _unpacked(json.loads(state)))
 
 
 class _CurrentServer:

@@ -1,4 +1,4 @@
-"""Encodes per-client state. Decoding builds only plain data, so a checkpoint cannot run code."""
+"""Encodes the state of clients and policies. Decoding builds only plain data, so a checkpoint cannot run code."""
 
 from __future__ import annotations
 
@@ -18,12 +18,13 @@ Vector = NDArray[np.float32]
 State = dict[Any, Any]
 
 _CONTAINERS = (collections.OrderedDict, collections.defaultdict, collections.Counter, collections.deque)
-_CLASSES = {
-    (kind.__module__, kind.__name__): kind for kind in (*_CONTAINERS, int, float, list, dict, set, Tensors, Weights)
-}
+_BUILT_IN = (int, float, bool, str, list, tuple, dict, set)
+_CLASSES = {(kind.__module__, kind.__name__): kind for kind in (*_CONTAINERS, *_BUILT_IN, Tensors, Weights)}
 
 
 class _Pickler(pickle.Pickler):
+    refusal = "a client's state cannot hold a {}"
+
     def persistent_id(self, value: Any) -> Any:
         if isinstance(value, (np.ndarray, np.generic)) and value.dtype.kind not in "OV":
             return "array" if isinstance(value, np.ndarray) else "scalar", value.dtype.str, value.shape, value.tobytes()
@@ -38,9 +39,22 @@ class _Pickler(pickle.Pickler):
         if (value if isinstance(value, type) else type(value)) in _CLASSES.values():
             return NotImplemented
         raise TypeError(
-            f"a client's state cannot hold a {type(value).__name__}; store numbers, strings, bytes, arrays, tensors "
+            f"{self.refusal.format(type(value).__name__)}; store numbers, strings, bytes, arrays, tensors "
             "or containers of them, such as a `state_dict()`"
         )
+
+
+class _Checker(_Pickler):
+    refusal = "a {} cannot be written down"
+
+    def persistent_id(self, value: Any) -> Any:
+        is_array = isinstance(value, np.ndarray) and value.dtype.kind not in "OV"
+        return "array" if is_array else super().persistent_id(value)
+
+
+def check_types(state: State) -> None:
+    """Raises what `to_bytes` would, without copying any array."""
+    _Checker(io.BytesIO(), protocol=5).dump(state)
 
 
 class _Unpickler(pickle.Unpickler):
@@ -57,7 +71,7 @@ class _Unpickler(pickle.Unpickler):
 
     def find_class(self, module: str, name: str) -> type:
         if (module, name) not in _CLASSES:
-            raise pickle.UnpicklingError(f"a client's stored state refers to {module}.{name}, which is not plain data")
+            raise pickle.UnpicklingError(f"a stored state refers to {module}.{name}, which is not plain data")
         return _CLASSES[module, name]
 
 

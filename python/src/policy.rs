@@ -6,15 +6,21 @@ use crate::server::{Event, Known, Server};
 use crate::update::{Seen, Update};
 use crate::verdict::Verdict;
 use crate::weights::{Converter, weights_of};
-use hcddl::domain::{Choice, OptionError, Tables};
+use hcddl::domain::{Choice, OptionError, Tables, Time, Version};
 use hcddl::node::work::UpdateKind;
 use hcddl::policy::algorithm::{self, Abilities, AlgorithmError, Context, Decision, RuleUpdate, Weights};
-use hcddl::policy::{Claims, Composition, Local, Policy, PolicyEvent, ServerView, Verdict as Answer};
+use hcddl::policy::{
+    Claims, Composition, InvalidDecision, Local, Policy, ServerView, UnreadableState, state,
+};
 use pyo3::exceptions::{PyTypeError, PyValueError};
 use pyo3::intern;
 use pyo3::prelude::*;
-use std::collections::BTreeSet;
+use pyo3::types::PyBytes;
 use std::sync::{Arc, OnceLock};
+
+const STATE: &str = "hcddl._policy_state";
+
+type Call = (algorithm::Event, Time, Version);
 
 struct InPython {
     name: String,
@@ -22,6 +28,7 @@ struct InPython {
     failure: Arc<Failure>,
     /// Events since this object was made.
     told: u64,
+    last_call: Option<Call>,
     parent_models: u64,
     /// A `hcddl._algorithm.Adapter` around the object.
     adapter: Py<PyAny>,
@@ -50,7 +57,7 @@ struct Declared {
 /// goes with.
 pub fn build(choice: &Choice, _: &dyn Tables) -> Result<Composition, OptionError> {
     let object = rows::make("policies", choice)?;
-    rows::saves(&object, &choice.name)?;
+    rows::saves(&choice.name, |py| py.import(STATE)?.call_method1("check_new", (&object,)).map(drop))?;
     let (declared, [adapter, of_client], fold, optimizer, rounds) = Python::attach(|py| {
         let object = object.bind(py);
         let word = |name: &str| -> PyResult<String> { object.getattr(name)?.extract() };
@@ -95,6 +102,7 @@ pub fn build(choice: &Choice, _: &dyn Tables) -> Result<Composition, OptionError
             object,
             failure: Failure::here(),
             told: 0,
+            last_call: None,
             parent_models: 0,
             adapter,
             declared,
@@ -115,49 +123,56 @@ impl InPython {
         Ok(Known { context, converter, parent_models: self.parent_models })
     }
 
-    fn ask(
-        &mut self,
-        event: algorithm::Event,
-        view: &ServerView<'_>,
-        context: Option<&Context<'_>>,
-    ) -> Decision {
-        let doing = || {
-            let (name, at, version) = (&self.name, view.now.seconds(), view.version.0);
-            let event: &dyn std::fmt::Debug =
-                if let algorithm::Event::Server(plain) = &event { plain } else { &event };
-            format!("the policy `{name}` received {event:?} at {at} s, version {version}")
-        };
-        let decision = self.failure.call(doing, |py| {
-            Server::lend(py, view, context.map(|context| self.known(py, context)).transpose()?, |server| {
-                let answer =
-                    self.object.bind(py).call_method1(intern!(py, "on"), (Event::from(event), server))?;
-                if answer.is_none() {
-                    return Ok(Decision::default());
-                }
-                let verdict = answer.cast::<Verdict>().map_err(|_| {
-                    PyTypeError::new_err(format!("`on` returns an `hcddl.Verdict` or None, not {answer}"))
-                })?;
-                check(&verdict.get().decision, view)?;
-                Ok(verdict.get().decision.clone())
-            })
-        });
+    fn describe(&self, (event, now, version): Call) -> String {
+        let event: &dyn std::fmt::Debug =
+            if let algorithm::Event::Server(plain) = &event { plain } else { &event };
+        format!("the policy `{}` received {event:?} at {} s, version {}", self.name, now.seconds(), version.0)
+    }
+
+    /// Calls a function of `hcddl._policy_state` with a stored state.
+    fn restore(&self, function: &str, state: &[u8]) {
+        let doing = || format!("the policy `{}` continued from a checkpoint", self.name);
+        self.failure
+            .call(doing, |py| py.import(STATE)?.call_method1(function, (&self.object, state)).map(drop));
+    }
+
+    fn ask(&mut self, event: algorithm::Event, context: &Context<'_>) -> Decision {
+        let call = *self.last_call.insert((event, context.view.now, context.view.version));
+        let decision = self.failure.call(
+            || self.describe(call),
+            |py| {
+                Server::lend(py, context.view, Some(self.known(py, context)?), |server| {
+                    let answer =
+                        self.object.bind(py).call_method1(intern!(py, "on"), (Event::from(event), server))?;
+                    if answer.is_none() {
+                        return Ok(Decision::default());
+                    }
+                    let verdict = answer.cast::<Verdict>().map_err(|_| {
+                        PyTypeError::new_err(format!("`on` returns an `hcddl.Verdict` or None, not {answer}"))
+                    })?;
+
+                    Ok(verdict.get().decision.clone())
+                })
+            },
+        );
         self.told += 1;
-        // What it has come to hold may not fit into a checkpoint: better known now than when one is needed. The state of a rule
-        // is large, so its adapter tries only once.
-        if self.told.is_power_of_two() && !self.declared.has_rule {
-            self.save();
-        }
-        if self.told.is_power_of_two() && self.declared.has_client {
+        // What it has come to hold may not fit into a checkpoint: better known now than when one is needed.
+        if self.told.is_power_of_two() {
             let doing = || format!("the attributes of the policy `{}` were checked", self.name);
-            self.failure.call(doing, |py| self.adapter.call_method0(py, "check_options").map(drop));
+            self.failure.call(doing, |py| self.adapter.call_method0(py, "check").map(drop));
         }
         decision.unwrap_or_default()
     }
 }
 
 impl Policy for InPython {
-    fn on(&mut self, event: PolicyEvent, view: &ServerView<'_>) -> Answer {
-        self.ask(algorithm::Event::Server(event), view, None).verdict
+    fn has_rule(&self) -> Option<bool> {
+        Some(self.declared.has_rule)
+    }
+
+    fn note_refusal(&mut self, problem: &InvalidDecision) {
+        let doing = || self.last_call.map(|call| self.describe(call)).unwrap_or_default();
+        self.failure.call::<()>(doing, |_| Err(PyValueError::new_err(problem.to_string())));
     }
 
     fn abilities(&self) -> Option<Abilities> {
@@ -173,7 +188,7 @@ impl Policy for InPython {
     }
 
     fn decide(&mut self, event: algorithm::Event, server: &Context<'_>) -> Decision {
-        self.ask(event, server.view, Some(server))
+        self.ask(event, server)
     }
 
     fn rule(
@@ -214,68 +229,38 @@ impl Policy for InPython {
         self.declared.assigned_steps_max
     }
 
-    /// Local servers pass its steps on.
-    fn assigns(&self) -> bool {
-        false
-    }
-
     fn count_parent_models(&mut self, models: u64) {
         self.parent_models = models;
     }
 
-    fn recall(&mut self, state: &str) -> Result<(), serde_json::Error> {
-        let doing = || format!("the policy `{}` was told of its server's restart", self.name);
-        self.failure.call(doing, |py| {
-            match self.object.bind(py).getattr_opt(intern!(py, "after_restart"))? {
-                Some(method) => method.call1((state,)).map(drop),
-                None => Ok(()),
-            }
+    fn save_bytes(&self) -> Vec<u8> {
+        let doing = || format!("the state of the policy `{}` was saved for a checkpoint", self.name);
+        let saved = self.failure.call(doing, |py| {
+            Ok(py
+                .import(STATE)?
+                .call_method1("save", (&self.object,))?
+                .cast::<PyBytes>()?
+                .as_bytes()
+                .to_vec())
         });
+        saved.unwrap_or_default()
+    }
+
+    fn load_bytes(&mut self, state: &[u8]) -> Result<(), UnreadableState> {
+        self.restore("load", state);
+        Ok(())
+    }
+
+    fn recall_bytes(&mut self, state: &[u8]) -> Result<(), UnreadableState> {
+        self.restore("recall", state);
         Ok(())
     }
 
     fn save(&self) -> String {
-        let doing = || format!("the state of the policy `{}` was saved for a checkpoint", self.name);
-        self.failure
-            .call(doing, |py| self.object.bind(py).call_method0(intern!(py, "save"))?.extract())
-            .unwrap_or_default()
+        state::to_text(self.save_bytes())
     }
 
-    fn load(&mut self, state: &str) -> Result<(), serde_json::Error> {
-        let doing = || format!("the policy `{}` continued from a checkpoint", self.name);
-        self.failure
-            .call(doing, |py| self.object.bind(py).call_method1(intern!(py, "load"), (state,)).map(drop));
-        Ok(())
+    fn load(&mut self, text: &str) -> Result<(), serde_json::Error> {
+        state::from_text(text, |bytes| self.load_bytes(bytes))
     }
-}
-
-/// Refuses answers about updates and children that are not there.
-fn check(decision: &Decision, view: &ServerView<'_>) -> PyResult<()> {
-    let answer = &decision.verdict;
-    let mut seen = BTreeSet::new();
-    let named = answer.fold.iter().map(|(id, _)| id).chain(answer.dropped.iter().map(|(id, _)| id));
-    for id in named {
-        if !view.pending.contains_key(id) {
-            return Err(PyValueError::new_err(format!("update {} is not pending", id.0)));
-        }
-        if !seen.insert(id) {
-            return Err(PyValueError::new_err(format!("update {} is named twice", id.0)));
-        }
-    }
-    for child in answer.replies.keys() {
-        match view.children.get(child) {
-            None => return Err(PyValueError::new_err(format!("this server has no child {}", child.0))),
-            Some(known) if known.busy && !answer.cancel.contains(child) => {
-                let message = format!("child {} is busy: cancel it, or wait for its update", child.0);
-                return Err(PyValueError::new_err(message));
-            }
-            Some(_) => {}
-        }
-    }
-    if let Some(child) =
-        answer.cancel.iter().chain(&decision.collect).find(|child| !view.children.contains_key(child))
-    {
-        return Err(PyValueError::new_err(format!("this server has no child {}", child.0)));
-    }
-    Ok(())
 }

@@ -229,16 +229,15 @@ pub fn make_with(
 /// Refuses an object whose state cannot be saved, before anything is trained.
 ///
 /// # Errors
-/// What its `save` raises.
-pub fn saves(object: &Py<PyAny>, name: &str) -> Result<(), OptionError> {
-    Python::attach(|py| object.bind(py).call_method0("save").map(drop).map_err(|error| told(py, &error)))
-        .map_err(|problem| {
-            let message = format!("the state of `{name}` cannot be kept in a checkpoint: {problem}");
-            let allowed =
-                "attributes that are numbers, strings, arrays, or lists, tuples, sets, dictionaries of them";
-            let hint = "or methods `save`, which returns a string, and `load`, which takes it".to_owned();
-            OptionError { hint, ..OptionError::new("", message, allowed) }
-        })
+/// What `check` raises.
+pub fn saves(name: &str, check: impl FnOnce(Python<'_>) -> PyResult<()>) -> Result<(), OptionError> {
+    Python::attach(|py| check(py).map_err(|error| told(py, &error))).map_err(|problem| {
+        let message = format!("the state of `{name}` cannot be kept in a checkpoint: {problem}");
+        let allowed =
+            "attributes that are numbers, strings, arrays, or lists, tuples, sets, dictionaries of them";
+        let hint = "or methods `save`, which returns a string, and `load`, which takes it".to_owned();
+        OptionError { hint, ..OptionError::new("", message, allowed) }
+    })
 }
 
 /// Refuses two tensors of one name: files of weights could not tell them apart.

@@ -22,7 +22,7 @@ struct InPython {
 /// Makes a selector of a class with `select(wanted, candidates, round, server)` and `heard(answer)`.
 pub fn build(choice: &Choice, _: &dyn Tables) -> Result<Box<dyn Selector>, OptionError> {
     let object = rows::make("selectors", choice)?;
-    rows::saves(&object, &choice.name)?;
+    rows::saves(&choice.name, |py| object.call_method0(py, "save").map(drop))?;
     Ok(Box::new(InPython { name: choice.name.clone(), object, failure: Failure::here() }))
 }
 

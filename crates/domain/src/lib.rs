@@ -23,6 +23,8 @@ pub mod params;
 pub mod planted;
 pub mod poison;
 mod queue;
+#[doc(hidden)]
+pub mod quiet;
 mod raw_block;
 #[doc(hidden)]
 pub mod reader;

@@ -1,11 +1,10 @@
 //! Runs many simulations side by side, and survives those that panic.
 
 use hcddl_plan::Registry;
-use std::cell::Cell;
 use std::collections::BTreeMap;
 use std::panic::{self, AssertUnwindSafe};
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Once, mpsc};
+use std::sync::mpsc;
 
 /// Calls `run` for each index below `count`, and passes the results to `take` in that order while it returns true.
 /// `threads` is 0 for one per core. With one thread, no call overlaps another.
@@ -76,31 +75,3 @@ pub fn caught<T>(work: impl FnOnce() -> T) -> Result<T, Panic> {
 #[derive(Debug, thiserror::Error)]
 #[error("{0}")]
 pub struct Panic(pub String);
-
-thread_local! {
-    static IS_QUIET: Cell<bool> = const { Cell::new(false) };
-}
-
-/// Keeps this thread's panics from being printed while it lives. Other threads, such as a user's other tests, still print.
-pub(crate) struct QuietPanics(bool);
-
-impl QuietPanics {
-    pub(crate) fn new() -> Self {
-        static HOOK: Once = Once::new();
-        HOOK.call_once(|| {
-            let print = panic::take_hook();
-            panic::set_hook(Box::new(move |info| {
-                if !IS_QUIET.get() {
-                    print(info);
-                }
-            }));
-        });
-        Self(IS_QUIET.replace(true))
-    }
-}
-
-impl Drop for QuietPanics {
-    fn drop(&mut self) {
-        IS_QUIET.set(self.0);
-    }
-}

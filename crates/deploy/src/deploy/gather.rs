@@ -125,6 +125,14 @@ pub fn collect(
         }
         _ => None,
     };
+    warnings.extend(
+        lives
+            .iter()
+            .flatten()
+            .filter_map(|life| read_activity(life))
+            .flat_map(|own| own.warnings)
+            .map(|text| in_cell(&text, 400)),
+    );
     warnings.extend(undone::lost_commits(run, plan));
     warnings.extend(sites::inherited_weight(plan, &nodes));
     warnings.extend(observed.cut_off.iter().map(|(node, at)| {
@@ -186,6 +194,11 @@ fn last_error(log: &Path) -> Option<String> {
     let cause =
         ending.find(|line| line.starts_with("error: ") || line.starts_with("memory allocation of "))?;
     Some(in_cell(cause.trim_start_matches("error: "), 400))
+}
+
+fn read_activity(life: &Path) -> Option<hcddl_plan::measure::activity::Activity> {
+    let text = read_bounded(&life.join(NodeResult::FILE)).ok()?;
+    serde_json::from_str::<super::result::StoredActivity>(&text).ok().map(|stored| stored.activity)
 }
 
 fn read_result(life: &Path) -> anyhow::Result<Option<NodeResult>> {

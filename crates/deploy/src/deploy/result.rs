@@ -3,6 +3,7 @@
 use crate::transport::links::Traffic;
 use hcddl_domain::{NodeId, Params, Span, Time, Version, digest};
 use hcddl_plan::measure::account::Account;
+use hcddl_plan::measure::activity::Activity;
 use hcddl_plan::measure::evaluation::{EvaluationSummary, SiteReport};
 use hcddl_plan::measure::outcome::{Best, Staleness};
 use hcddl_plan::plan::{Plan, Role};
@@ -82,6 +83,20 @@ pub struct NodeResult {
     /// The details of its last evaluation.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub evaluation: Option<EvaluationSummary>,
+}
+
+/// The file of a [`NodeResult`], with what that closed type cannot hold.
+#[derive(Serialize)]
+pub(crate) struct ResultFile<'a> {
+    #[serde(flatten)]
+    pub result: &'a NodeResult,
+    pub activity: &'a Activity,
+}
+
+/// Reads only that addition, which older releases did not write.
+#[derive(Deserialize)]
+pub(crate) struct StoredActivity {
+    pub activity: Activity,
 }
 
 impl NodeResult {

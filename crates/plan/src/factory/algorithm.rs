@@ -11,17 +11,15 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 impl Factory<'_> {
-    pub(super) fn algorithm(
-        &self,
-        id: NodeId,
-        tier: &TierPlan,
-        rule: &dyn FoldRule,
-    ) -> Option<AlgorithmConfig> {
+    pub(super) fn algorithm(&self, id: NodeId, tier: &TierPlan, rule: &dyn FoldRule) -> AlgorithmConfig {
         let (plan, learner, rule) = (self.plan, self.learner, rule.as_server_rule());
-        let mut abilities =
-            plan.algorithm(id).map(|own| own.abilities).or(rule.map(|_| Default::default()))?;
-        abilities.uses_start |= rule.is_some_and(|rule| rule.uses_start(tier.update));
         let node = &plan.nodes[id.index()];
+        if plan.algorithm(id).is_none() && rule.is_none() {
+            return AlgorithmConfig { parent: node.parent, ..AlgorithmConfig::default() };
+        }
+        let mut abilities = plan.algorithm(id).unwrap_or_default().abilities;
+        abilities.uses_start |= rule.is_some_and(|rule| rule.uses_start(tier.update));
+        abilities.collects = self.may_collect(id);
         let children = || node.children.iter().copied();
         let layout = Arc::new(Layout::new(learner.params_len(), learner.tensors(), learner.statistics()));
         let initial = |index: usize| match index {
@@ -31,7 +29,8 @@ impl Factory<'_> {
                 learner.init(Stream::new(plan.seeds.init, "initial models", index as u64, 0).word() >> 32),
             )),
         };
-        Some(AlgorithmConfig {
+        AlgorithmConfig {
+            keeps_reports: true,
             abilities,
             initial_models: (0..abilities.initial_models).map(initial).collect(),
             layout,
@@ -49,7 +48,20 @@ impl Factory<'_> {
                 .chain(node.parent.filter(|parent| self.exchange_values(*parent, id)))
                 .collect(),
             parent: node.parent,
-        })
+        }
+    }
+
+    /// A policy that declares nothing may collect jobs wherever they can end between two steps.
+    pub(super) fn may_collect(&self, server: NodeId) -> bool {
+        let is_possible = || {
+            self.cut.is_none()
+                && !self.plan.learning.overlap
+                && self.tier_of(server).traffic != Traffic::Overlay
+                && !self.learner.capabilities().has_own_loop
+        };
+        self.plan
+            .algorithm(server)
+            .is_some_and(|own| own.abilities.collects || !own.is_declared && is_possible())
     }
 
     fn exchange_values(&self, server: NodeId, child: NodeId) -> bool {

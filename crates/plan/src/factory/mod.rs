@@ -23,11 +23,11 @@ use hcddl_protocol::node::parts::Cut;
 use hcddl_protocol::node::peer::Memory;
 use hcddl_protocol::node::reliable::Reliable;
 use hcddl_protocol::node::secure::Secret;
-use hcddl_protocol::node::server::{Server, ServerConfig};
-use hcddl_protocol::node::uplink::UplinkConfig;
+use hcddl_protocol::node::server::{Server, ServerSettings};
+use hcddl_protocol::node::uplink::UplinkSettings;
 use hcddl_protocol::node::work::UpdateKind;
 use hcddl_protocol::node::worker::{Dropout, Worker, WorkerConfig};
-use hcddl_protocol::node::{Node, NodeState};
+use hcddl_protocol::node::{Node, NodeState, released};
 use hcddl_protocol::peer::PeerSetup;
 use hcddl_protocol::policy::Policy;
 use hcddl_protocol::policy::fold::Counting;
@@ -224,7 +224,7 @@ impl<'a> Factory<'a> {
 
     fn around(&self, id: NodeId, node: Box<dyn Node>) -> Box<dyn Node> {
         match self.registry.around {
-            Some(around) => around(id, node),
+            Some(around) => released::around(node, |node| around(id, node)),
             None => node,
         }
     }
@@ -289,12 +289,23 @@ impl<'a> Factory<'a> {
                     self.registry,
                 )?;
                 let (own_model, sums) = (apply.is_some(), rule.adds_up());
-                Some(UplinkConfig { parent, plan, combine, sums, own_model, codec_up, codec_down })
+                Some(UplinkSettings {
+                    parent,
+                    plan,
+                    combine,
+                    sums,
+                    own_model,
+                    codec_up,
+                    codec_down,
+                    has_reported_sizes: self.has_reported_sizes(),
+                    is_based_on_oldest_work: self.plan.push_staleness(id) == PushStaleness::OldestWork,
+                    is_led_by_policy: algorithm.abilities.decides_pushes,
+                })
             }
             _ => None,
         };
         let (codec_up, codec_down) = self.codecs(id, true);
-        let config = ServerConfig {
+        let config = ServerSettings {
             children: children.clone(),
             absent: children.iter().copied().filter(|c| down.contains(c)).collect(),
             rule,
@@ -310,28 +321,31 @@ impl<'a> Factory<'a> {
             lies: self.plan.attacks.as_slice().into(),
             rounds: self.plan.stop.rounds,
             life,
+            algorithm,
+            quorum: self.quorum(id, tier, policy.as_ref(), rounds),
+            behaviour: self.plan.behaviour(),
+            has_barrier,
+            passes_steps: self.passes_steps(id),
+            names: self.names.clone(),
         };
         let cut = self.cut.as_ref().filter(|_| node.parent.is_none());
         let part = cut.map(|cut| cut.part(0, &self.init));
         let init = part.as_ref().unwrap_or(&self.init);
-        let quorum = self.quorum(id, tier, policy.as_ref(), rounds).map(|quorum| (quorum, policy.save()));
         if let Some(steps) = &self.plan.extension().policy_steps {
             let unused = RESUMES.iter().map(|_| Ok(self.policy(tier, children, life)?.0));
             policy =
                 Box::new(Observed::new(policy, unused.collect::<Result<_, OptionError>>()?, steps.clone()));
         }
-        let server = match begin {
-            Begin::Continue(NodeState::Server(state)) => Server::new(config, policy, init, Some(*state)),
-            Begin::Restart(Some(NodeState::Server(state))) => Server::restarted(config, policy, init, *state),
-            _ => Server::new(config, policy, init, None),
-        };
-        let server = server
-            .with_algorithm(algorithm)
-            .with_names(self.names.clone())
-            .with_parent_steps(self.passes_steps(id))
-            .with_rules(self.plan.behaviour(), has_barrier)
-            .with_base_of_oldest_work(self.plan.push_staleness(id) == PushStaleness::OldestWork);
-        Ok(Box::new(server.with_quorum(quorum).with_reported_sizes(self.has_reported_sizes())))
+        Ok(Box::new(match begin {
+            Begin::Continue(NodeState::Server(state)) => Server::resume(config, policy, init, *state)
+                .map_err(|error| {
+                    let message =
+                        format!("the policy of {} cannot read its stored state: {error}", node.name);
+                    OptionError::new("", message, "the fields with which the run began")
+                })?,
+            Begin::Restart(Some(NodeState::Server(state))) => Server::restart(config, policy, init, *state),
+            _ => Server::start(config, policy, init),
+        }))
     }
 
     /// A new policy, and whether it commits in rounds.
@@ -409,7 +423,7 @@ impl<'a> Factory<'a> {
         let probability = self.plan.extension().dropout.get(id.index()).copied();
         let seed = self.plan.seeds.interleaving;
         let worker = worker
-            .with_collection(self.plan.algorithm(parent).is_some_and(|above| above.abilities.collects))
+            .with_collection(self.may_collect(parent))
             .with_dropout(probability.map(|probability| Dropout {
                 probability,
                 seed,

@@ -70,6 +70,9 @@ pub struct Account {
     #[doc(hidden)]
     #[serde(default)]
     pub evaluations: BTreeMap<NodeId, u64>,
+    #[doc(hidden)]
+    #[serde(default)]
+    pub activity: super::activity::Activity,
     /// How often something was strange about what a node sent, by node and counter.
     strange: BTreeMap<String, u64>,
     /// Counters that nodes keep themselves, such as resends.

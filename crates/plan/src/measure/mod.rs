@@ -3,6 +3,8 @@
 
 pub mod account;
 #[doc(hidden)]
+pub mod activity;
+#[doc(hidden)]
 pub mod calibration;
 pub mod evaluation;
 pub mod fairness;

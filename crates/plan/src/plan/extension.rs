@@ -75,15 +75,28 @@ pub struct Extension {
 pub struct Algorithm {
     pub abilities: hcddl_protocol::policy::algorithm::Abilities,
     pub has_client: bool,
+    /// Whether the abilities are the policy's own word.
+    pub is_declared: bool,
 }
 
 impl Algorithm {
-    /// `None` of a policy that uses only the first interface.
+    /// `None` of a built-in policy that gives only verdicts.
     #[must_use]
-    pub fn of(composition: &hcddl_protocol::policy::Composition) -> Option<Self> {
+    pub fn of(composition: &hcddl_protocol::policy::Composition, has_rule: bool) -> Option<Self> {
         let has_client = composition.local.method.as_ref().is_some_and(|method| method.client().is_some());
-        let abilities = composition.policy.abilities().or(has_client.then(Default::default))?;
-        Some(Self { abilities, has_client })
+        let declared = composition.policy.abilities();
+        let mut abilities = declared.unwrap_or_default();
+        if declared.is_none() {
+            abilities.rule = has_rule && composition.update != hcddl_domain::work::UpdateKind::Gradient;
+            abilities.uses_start = abilities.rule;
+            abilities.hears_parent = true;
+            abilities.has_further_models = true;
+        }
+        (has_client || !composition.policy.reads_only_view()).then_some(Self {
+            abilities,
+            has_client,
+            is_declared: declared.is_some(),
+        })
     }
 
     /// Then its decisions, its work and its messages may depend on them.

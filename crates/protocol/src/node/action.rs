@@ -3,7 +3,7 @@
 use super::evaluation::Notice;
 use super::job::Evaluate;
 use super::{Commit, End, Metric, Train, Work};
-use crate::policy::Why;
+use crate::policy::{InvalidDecision, Why};
 use hcddl_domain::{JobId, Message, NodeId, Span, Strange, Token};
 
 /// The variants that [`super::Effect`] also has are documented there.
@@ -44,7 +44,18 @@ pub enum Action {
     /// The root says how the evaluations at its sites go.
     Notify(Notice),
     Pause(Pause),
+    /// The run goes on, but its user should know.
+    Warn(Warning),
     Finish(End),
+}
+
+/// As the end of a sentence about a server's policy.
+#[derive(Clone, Debug, PartialEq, thiserror::Error)]
+pub enum Warning {
+    #[error("gave an invalid verdict: {0}")]
+    Tolerated(InvalidDecision),
+    #[error("starts afresh, because it cannot read its stored state: {0}")]
+    StateLost(String),
 }
 
 /// A server waits for more workers.

@@ -6,7 +6,7 @@
 
 use super::kinds::UPDATE;
 use super::parts::PART_UPDATE;
-use super::{Action, Actions, Cx, Event, Metric, Node, NodeState};
+use super::{Action, Actions, Cx, Event, Metric, Node, NodeState, Purpose};
 use crate::compress::Pieces;
 use hcddl_domain::{Coded, Data, Head, Kind, Lane, Message, NodeId, Span, Time, Token, Version};
 use serde::{Deserialize, Serialize};
@@ -248,8 +248,8 @@ impl Node for Lossy {
         }
     }
 
-    fn save(&self) -> NodeState {
-        NodeState::Lossy(Box::new((self.state.clone(), self.inner.save())))
+    fn state(&self, purpose: Purpose) -> NodeState {
+        NodeState::Lossy(Box::new((self.state.clone(), self.inner.state(purpose))))
     }
 }
 

@@ -35,7 +35,7 @@ pub mod work;
 pub mod worker;
 
 #[doc(hidden)]
-pub use action::{Action, Actions, Pause};
+pub use action::{Action, Actions, Pause, Warning};
 #[doc(hidden)]
 pub use end::End;
 use hcddl_domain::{JobId, Message, NodeId, Params, Seeds, Span, Strange, Stream, Time, Token, Version};
@@ -56,8 +56,22 @@ pub trait Node: Send {
     }
     /// Everything the node knows, so that a checkpoint or a restart can build it again.
     fn save(&self) -> NodeState;
+    /// What carriers call in the place of [`Node::save`].
+    #[doc(hidden)]
+    fn state(&self, _purpose: Purpose) -> NodeState {
+        self.save()
+    }
     /// A hint that a message of this node will come soon, for nodes that keep much in other places of memory.
     fn prefetch(&self, _from: NodeId) {}
+}
+
+/// Why a node is asked for its state.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Purpose {
+    Checkpoint,
+    /// It is only read, so a policy need not encode its own, which may be many models.
+    Inspection,
 }
 
 /// Names the jobs of a node, one after the other.

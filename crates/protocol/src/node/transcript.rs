@@ -218,7 +218,9 @@ pub(crate) fn show_effect(names: Names, effect: &Action) -> String {
         Action::Dropped { from, why } => format!("drop {}: {}", name(names, *from), why.name()),
         Action::Noticed { from, what } => format!("notice {}: {what:?}", name(names, *from)),
         Action::Record(metric) => format!("count {} {}", metric.value, metric.name),
-        Action::Evaluate { .. } | Action::Notify(_) | Action::Pause(_) => format!("{effect:?}"),
+        Action::Evaluate { .. } | Action::Notify(_) | Action::Pause(_) | Action::Warn(_) => {
+            format!("{effect:?}")
+        }
         Action::Finish(reason) => show_end(reason),
     }
 }

@@ -3,7 +3,9 @@
 use super::collection::Collection;
 use super::kinds::{ASK, ASSIGN, CANCEL, COLLECT, FAILED, GO_ON, PULL, READY, SEND, UPDATE};
 use super::work::UpdateKind;
-use super::{Action, Actions, Cx, Event, Jobs, Node, NodeState, OptState, Outcome, Train, Trained, Work};
+use super::{
+    Action, Actions, Cx, Event, Jobs, Node, NodeState, OptState, Outcome, Purpose, Train, Trained, Work,
+};
 use hcddl_domain::work::{Around, Extra};
 use hcddl_domain::{Data, Head, JobId, Message, NodeId, Params, Progress, Stream, Task, Version};
 use serde::{Deserialize, Serialize};
@@ -451,7 +453,7 @@ impl Node for Worker {
         }
     }
 
-    fn save(&self) -> NodeState {
+    fn state(&self, _: Purpose) -> NodeState {
         NodeState::Worker(Box::new(self.state.clone()))
     }
 }

@@ -13,7 +13,7 @@ use super::{PeerAlgorithm, PeerSetup, Piece, piece};
 use crate::node::backward::Backward;
 use crate::node::peer::PeerState;
 use crate::node::work::{Fold, FoldInput, Train, UpdateKind, Work};
-use crate::node::{Action, Actions, Cx, End, Event, Folded, Node, NodeState, Outcome};
+use crate::node::{Action, Actions, Cx, End, Event, Folded, Node, NodeState, Outcome, Purpose};
 use crate::policy::fold::{FoldRule, Sum};
 use crate::policy::optimizer::ServerOptimizer;
 use hcddl_domain::{Kind, Message, NodeId, OptionError, Params, Pick, Tables};
@@ -434,7 +434,7 @@ impl Node for Peer {
         }
     }
 
-    fn save(&self) -> NodeState {
+    fn state(&self, _: Purpose) -> NodeState {
         NodeState::Peer(Box::new(self.state.clone()))
     }
 }

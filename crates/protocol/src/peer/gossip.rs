@@ -9,7 +9,7 @@
 use super::{PATIENCE, PeerAlgorithm, PeerRow, PeerSetup, Piece, RECOLLECTION, StepSize, Training};
 use crate::node::peer::{PairState, PeerState};
 use crate::node::work::{Train, UpdateKind, Work};
-use crate::node::{Action, Actions, Cx, End, Event, Node, NodeState, Outcome};
+use crate::node::{Action, Actions, Cx, End, Event, Node, NodeState, Outcome, Purpose};
 use hcddl_domain::units::Duration;
 use hcddl_domain::{
     Choice, Data, Head, Kind, Message, NodeId, OptionError, Params, Span, Tables, Token, Version, options,
@@ -432,7 +432,7 @@ impl Node for Peer {
         self.go_on(cx, out);
     }
 
-    fn save(&self) -> NodeState {
+    fn state(&self, _: Purpose) -> NodeState {
         NodeState::Peer(Box::new(self.state.clone()))
     }
 }

@@ -8,7 +8,7 @@ use super::formula::{Formula, Links, Lot, MODEL, Round, Step};
 use super::{PeerSetup, Piece};
 use crate::node::peer::{Heard, PeerState};
 use crate::node::work::Work;
-use crate::node::{Action, Actions, Cx, End, Event, Node, NodeState, Outcome};
+use crate::node::{Action, Actions, Cx, End, Event, Node, NodeState, Outcome, Purpose};
 use hcddl_domain::{Body, Data, Head, Kind, Message, NodeId, Params, Seeds, Token, Version};
 use std::sync::Arc;
 
@@ -398,7 +398,7 @@ impl Node for Peer {
         }
     }
 
-    fn save(&self) -> NodeState {
+    fn state(&self, _: Purpose) -> NodeState {
         NodeState::Peer(Box::new(self.state.clone()))
     }
 }

@@ -99,6 +99,8 @@ fn project(shares: &mut BTreeMap<NodeId, f64>) {
 }
 
 impl Policy for Agnostic {
+    super::reads_only_view!();
+
     fn weight_formula(&self) -> String {
         "K * lambda_i / sum(lambda), with the mixture weights lambda".to_owned()
     }

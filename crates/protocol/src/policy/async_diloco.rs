@@ -84,6 +84,8 @@ impl Dynamic {
 const MILLION: u64 = 1_000_000;
 
 impl Policy for Dynamic {
+    super::reads_only_view!();
+
     fn assigns(&self) -> bool {
         self.dylu
     }

@@ -85,6 +85,8 @@ impl Async {
 }
 
 impl Policy for Async {
+    super::reads_only_view!();
+
     fn weight_formula(&self) -> String {
         match self.weighting {
             Weighting::One => "1".to_owned(),

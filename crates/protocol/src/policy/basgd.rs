@@ -76,6 +76,8 @@ impl Basgd {
 }
 
 impl Policy for Basgd {
+    super::reads_only_view!();
+
     fn counts(&self) -> Vec<(&'static str, usize)> {
         vec![("buffers", self.buffers)]
     }

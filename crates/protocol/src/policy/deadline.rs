@@ -114,6 +114,8 @@ impl Deadline {
 }
 
 impl Policy for Deadline {
+    super::reads_only_view!();
+
     fn counts(&self) -> Vec<(&'static str, usize)> {
         vec![("minimum", self.minimum)]
     }

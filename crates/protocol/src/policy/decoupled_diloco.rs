@@ -112,6 +112,8 @@ impl Quorum {
 }
 
 impl Policy for Quorum {
+    super::reads_only_view!();
+
     fn counts(&self) -> Vec<(&'static str, usize)> {
         vec![("quorum", self.quorum)]
     }

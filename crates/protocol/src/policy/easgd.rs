@@ -78,6 +78,8 @@ struct Together {
 }
 
 impl Policy for Together {
+    super::reads_only_view!();
+
     fn weight_formula(&self) -> String {
         self.alpha.to_string()
     }

@@ -108,6 +108,8 @@ impl ESync {
 }
 
 impl Policy for ESync {
+    super::reads_only_view!();
+
     fn on(&mut self, event: PolicyEvent, view: &ServerView<'_>) -> Verdict {
         match event {
             PolicyEvent::Start | PolicyEvent::Folded => self.begin(view),

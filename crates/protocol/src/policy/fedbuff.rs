@@ -102,6 +102,8 @@ impl FedBuff {
 }
 
 impl Policy for FedBuff {
+    super::reads_only_view!();
+
     fn weight_formula(&self) -> String {
         format!("(1 + staleness)^-{}", self.exponent)
     }

@@ -87,6 +87,8 @@ impl Partly {
 }
 
 impl Policy for Partly {
+    super::reads_only_view!();
+
     chooses_as!(sync, unused_parts);
 
     fn assigns(&self) -> bool {

@@ -87,6 +87,8 @@ impl Edge {
 }
 
 impl Policy for Edge {
+    super::reads_only_view!();
+
     fn choose_by(&mut self, selector: Box<dyn Selector>) -> bool {
         self.rounds.choose_by(selector)
     }

@@ -74,6 +74,8 @@ impl KAsync {
 }
 
 impl Policy for KAsync {
+    super::reads_only_view!();
+
     fn counts(&self) -> Vec<(&'static str, usize)> {
         // In batches one child may send several.
         if self.batch { Vec::new() } else { vec![("k", self.k)] }

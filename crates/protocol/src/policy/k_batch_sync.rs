@@ -64,6 +64,8 @@ struct Fresh {
 }
 
 impl Policy for Fresh {
+    super::reads_only_view!();
+
     fn quorum(&self) -> Option<(&'static str, usize)> {
         Some(("k", self.k))
     }

@@ -92,6 +92,8 @@ struct Counted {
 }
 
 impl Policy for Counted {
+    super::reads_only_view!();
+
     chooses_as!(sync);
 
     fn steps(&self) -> Option<u64> {

@@ -31,6 +31,7 @@ pub mod fold;
 mod fsa;
 mod hfa;
 mod hierfavg;
+mod invalid;
 mod k_async;
 mod k_batch_async;
 mod k_batch_sync;
@@ -50,13 +51,22 @@ mod scaffold;
 pub mod select;
 mod ssp;
 mod staleness_aware;
+#[doc(hidden)]
+pub mod state;
 mod streaming_diloco;
 mod synchronous;
 mod verdict;
 mod waves;
 
+#[doc(inline)]
+pub use crate::serde_state;
 pub use children::{Child, Children};
+#[doc(hidden)]
+pub use invalid::InvalidDecision;
 pub use local::{Local, LocalMethod};
+pub(crate) use state::StoredState;
+#[doc(inline)]
+pub use state::UnreadableState;
 pub use verdict::{Assignment, Order, TimerRequest, Verdict, Why};
 
 use algorithm::{Abilities, AlgorithmError, Context, Decision, Event, RuleUpdate, Weights};
@@ -67,23 +77,39 @@ use hcddl_domain::{
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-/// Decides when a server folds which updates and who gets a model.
+/// Decides when a server aggregates which updates, and which clients get a model.
+///
+/// Most algorithms need only a [`Rule`](algorithm::Rule). For a schedule of your own, implement [`Policy::decide`], and let
+/// [`serde_state!`] store the state. The other methods are optional.
 pub trait Policy: Send {
-    /// Answers one event. No event comes while a fold is running: the server queues them.
-    fn on(&mut self, event: PolicyEvent, view: &ServerView<'_>) -> Verdict;
-    /// What it does beyond [`Policy::on`]. With `Some`, the server calls [`Policy::decide`] in its place.
+    /// The short form of [`Policy::decide`], for a policy that needs only the view and a verdict.
+    ///
+    /// # Panics
+    /// By default, because a policy must implement one of the two.
+    fn on(&mut self, event: PolicyEvent, view: &ServerView<'_>) -> Verdict {
+        let _ = (event, view);
+        panic!("`{}` has no method `on`; implement or call `decide`", std::any::type_name::<Self>())
+    }
+    /// What the run prepares for. With `None` it prepares for all that it can, which takes more memory.
     fn abilities(&self) -> Option<Abilities> {
         None
     }
-    /// Answers one event with a verdict and what goes with it. By default that is the verdict of [`Policy::on`].
+    /// Whether it reads nothing of a [`Context`] but the view, so that its server need not describe updates.
+    #[doc(hidden)]
+    fn reads_only_view(&self) -> bool {
+        false
+    }
+    /// Answers one event. No event comes while an aggregation runs: the server queues them. By default it asks [`Policy::on`].
     fn decide(&mut self, event: Event, server: &Context<'_>) -> Decision {
         match event {
             Event::Server(event) => self.on(event, server.view).into(),
             Event::Parent => Decision::default(),
         }
     }
-    /// With [`Abilities::rule`], returns the server's next model. The updates are ordered by sender, and there is at least one.
-    /// No event comes between the verdict that chose them and [`PolicyEvent::Folded`].
+    /// Returns the server's next model, in the place of the aggregator and the optimiser. The updates are ordered by sender, and there
+    /// is at least one. No event comes between the verdict that chose them and [`PolicyEvent::Folded`].
+    ///
+    /// Unless [`Abilities::rule`] is set, hcddl looks for this method by calling it on a spare instance with an empty model.
     ///
     /// # Errors
     /// Any error ends the run.
@@ -94,7 +120,13 @@ pub trait Policy: Send {
         server: &Context<'_>,
     ) -> Result<Weights, AlgorithmError> {
         let _ = (model, updates, server);
-        Err(AlgorithmError::Other("the policy declares a rule, but has none".to_owned()))
+        Err(AlgorithmError::NoRule)
+    }
+    /// Whether it implements [`Policy::rule`], if that is known without calling it.
+    #[doc(hidden)]
+    fn has_rule(&self) -> Option<bool> {
+        let is_declared = self.abilities().is_some_and(|abilities| abilities.rule);
+        (is_declared || self.reads_only_view()).then_some(is_declared)
     }
     /// Named models besides the server's, which are scored and saved at the end if this is the root.
     fn further_models(&self) -> Vec<(String, Weights)> {
@@ -154,7 +186,7 @@ pub trait Policy: Send {
     fn steps(&self) -> Option<u64> {
         None
     }
-    /// Whether it tells children how much to train, which local servers do not.
+    /// Whether it tells children how much to train.
     fn assigns(&self) -> bool {
         self.steps().is_some()
     }
@@ -169,12 +201,15 @@ pub trait Policy: Send {
     /// Learns that the loss and the return of this child, which follow, stand for a job that has failed.
     #[doc(hidden)]
     fn note_failed_job(&mut self, _child: NodeId) {}
+    /// Learns why its last decision ends the run, so that Python can raise an exception.
+    #[doc(hidden)]
+    fn note_refusal(&mut self, _problem: &InvalidDecision) {}
     /// The weight that a built-in policy gives an update, for `hcddl check`.
     #[doc(hidden)]
     fn weight_formula(&self) -> String {
         "1".to_owned()
     }
-    /// Its state as JSON.
+    /// Its state as text, such as JSON.
     fn save(&self) -> String;
     /// Continues from the state of [`Policy::save`].
     ///
@@ -189,6 +224,24 @@ pub trait Policy: Send {
     fn recall(&mut self, state: &str) -> Result<(), serde_json::Error> {
         let _ = state;
         Ok(())
+    }
+    /// Its state in a checkpoint. By default that is the text of [`Policy::save`].
+    fn save_bytes(&self) -> Vec<u8> {
+        self.save().into_bytes()
+    }
+    /// [`Policy::load`] for the state of [`Policy::save_bytes`].
+    ///
+    /// # Errors
+    /// When it is not a state of this policy.
+    fn load_bytes(&mut self, state: &[u8]) -> Result<(), UnreadableState> {
+        self.load(&String::from_utf8_lossy(state)).map_err(UnreadableState::new)
+    }
+    /// [`Policy::recall`] for the state of [`Policy::save_bytes`].
+    ///
+    /// # Errors
+    /// When it is not a state of this policy.
+    fn recall_bytes(&mut self, state: &[u8]) -> Result<(), UnreadableState> {
+        self.recall(&String::from_utf8_lossy(state)).map_err(UnreadableState::new)
     }
 }
 
@@ -416,6 +469,16 @@ struct PolicyRow {
     /// See [`trials`].
     trials: &'static [&'static str],
 }
+
+/// See [`Policy::reads_only_view`].
+macro_rules! reads_only_view {
+    () => {
+        fn reads_only_view(&self) -> bool {
+            true
+        }
+    };
+}
+use reads_only_view;
 
 /// Saves and loads a policy whose whole state is serialisable.
 macro_rules! state_is_self {

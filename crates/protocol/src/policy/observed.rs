@@ -1,7 +1,7 @@
 //! A policy under test: it reports each decision, beside that of a copy resumed from its saved state.
 
 use super::algorithm::{Abilities, AlgorithmError, Context, Decision, Event, RuleUpdate, Weights};
-use super::{Policy, PolicyEvent, ServerView, Verdict};
+use super::{InvalidDecision, Policy, PolicyEvent, ServerView, UnreadableState, Verdict};
 use hcddl_domain::{NodeId, UpdateId, Version};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -66,7 +66,7 @@ impl Observed {
         if RESUMES.contains(&self.events)
             && let Some(mut copy) = self.unused.pop()
         {
-            copy.load(&self.policy.save()).expect("`load` must accept the text of `save`");
+            copy.load_bytes(&self.policy.save_bytes()).expect("`load` must accept the text of `save`");
             copy.count_parent_models(self.parent_models);
             self.copy = Some(copy);
         }
@@ -104,8 +104,12 @@ fn sorted(mut verdict: Verdict) -> Verdict {
 }
 
 impl Policy for Observed {
-    fn on(&mut self, event: PolicyEvent, view: &ServerView<'_>) -> Verdict {
-        self.ask(Some(event), view, &|policy| policy.on(event, view).into()).verdict
+    fn reads_only_view(&self) -> bool {
+        self.policy.reads_only_view()
+    }
+
+    fn note_refusal(&mut self, problem: &InvalidDecision) {
+        self.policy.note_refusal(problem);
     }
 
     fn abilities(&self) -> Option<Abilities> {
@@ -166,8 +170,17 @@ impl Policy for Observed {
         self.policy.load(state)
     }
 
-    fn recall(&mut self, state: &str) -> Result<(), serde_json::Error> {
+    fn save_bytes(&self) -> Vec<u8> {
+        self.policy.save_bytes()
+    }
+
+    fn load_bytes(&mut self, state: &[u8]) -> Result<(), UnreadableState> {
         self.copy = None;
-        self.policy.recall(state)
+        self.policy.load_bytes(state)
+    }
+
+    fn recall_bytes(&mut self, state: &[u8]) -> Result<(), UnreadableState> {
+        self.copy = None;
+        self.policy.recall_bytes(state)
     }
 }

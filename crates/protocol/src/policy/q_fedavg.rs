@@ -60,6 +60,8 @@ struct ByLoss {
 }
 
 impl Policy for ByLoss {
+    super::reads_only_view!();
+
     chooses_as!(rounds);
 
     fn on(&mut self, event: PolicyEvent, view: &ServerView<'_>) -> Verdict {

@@ -64,6 +64,8 @@ struct Ringmaster {
 }
 
 impl Policy for Ringmaster {
+    super::reads_only_view!();
+
     fn on(&mut self, event: PolicyEvent, view: &ServerView<'_>) -> Verdict {
         let mut verdict = self.apply.on(event, view);
         if self.cancel && event == PolicyEvent::Folded {

@@ -98,6 +98,8 @@ impl Ssp {
 }
 
 impl Policy for Ssp {
+    super::reads_only_view!();
+
     fn on(&mut self, event: PolicyEvent, view: &ServerView<'_>) -> Verdict {
         match event {
             PolicyEvent::Start => {

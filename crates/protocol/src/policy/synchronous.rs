@@ -326,6 +326,8 @@ impl Sync {
 }
 
 impl Policy for Sync {
+    super::reads_only_view!();
+
     fn unused_options(&self) -> Vec<(&'static str, &'static str)> {
         let reason = "without `backup`, `wait_for` or `timeout`, the server waits for every selected client";
         Vec::from_iter(self.options.claims().ignores_speed.then_some(("cancel", reason)))

@@ -69,6 +69,8 @@ impl Waves {
 }
 
 impl Policy for Waves {
+    super::reads_only_view!();
+
     fn counts(&self) -> Vec<(&'static str, usize)> {
         self.concurrency.map(|cap| ("concurrency", cap)).into_iter().collect()
     }

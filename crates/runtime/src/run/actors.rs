@@ -4,7 +4,7 @@
 use crate::run::RunError;
 use crate::run::carrier::Runner;
 use hcddl_domain::NodeId;
-use hcddl_protocol::node::{Actions, Cx, Event, Node, NodeState};
+use hcddl_protocol::node::{Actions, Cx, Event, Node, NodeState, Purpose};
 use ractor::{Actor, ActorProcessingErr, ActorRef};
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 
@@ -17,7 +17,7 @@ pub enum Call {
     /// Handle this event; the buffer comes back with the effects.
     Handle(Cx, Event, Actions),
     /// Say everything you know.
-    Save,
+    State(Purpose),
 }
 
 // It never leaves its process.
@@ -69,7 +69,7 @@ impl Actor for NodeActor {
                 state.node.act(&cx, event, &mut effects);
                 Answer::Actions(effects)
             }
-            Call::Save => Answer::State(Box::new(state.node.save())),
+            Call::State(purpose) => Answer::State(Box::new(state.node.state(purpose))),
         };
         self.answers.send(answer)?;
         Ok(())
@@ -143,8 +143,8 @@ impl Runner for Actors {
         }
     }
 
-    async fn save(&mut self, id: NodeId) -> Result<Option<NodeState>, RunError> {
-        self.ask(id, Call::Save);
+    async fn state(&mut self, id: NodeId, purpose: Purpose) -> Result<Option<NodeState>, RunError> {
+        self.ask(id, Call::State(purpose));
         match self.hear().await? {
             Some(Answer::State(state)) => Ok(Some(*state)),
             _ => Ok(None),

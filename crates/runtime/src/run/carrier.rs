@@ -15,7 +15,7 @@ use hcddl_protocol::node::evaluation::Notice;
 use hcddl_protocol::node::job::JobSpec;
 use hcddl_protocol::node::kinds::{ACK, UPDATE};
 use hcddl_protocol::node::work::{Outcome, Train, Trained};
-use hcddl_protocol::node::{Action, Actions, Commit, Cx, Event, Node, NodeState, Pause, Reason};
+use hcddl_protocol::node::{Action, Actions, Commit, Cx, Event, Node, NodeState, Pause, Purpose, Reason};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::vec::Drain;
@@ -36,7 +36,15 @@ pub trait Runner {
     /// Takes a node out, if it is there.
     async fn remove(&mut self, id: NodeId);
     /// A node's state, if it is there.
-    async fn save(&mut self, id: NodeId) -> Result<Option<NodeState>, RunError>;
+    async fn state(&mut self, id: NodeId, purpose: Purpose) -> Result<Option<NodeState>, RunError>;
+    /// A state from which the node can be built again.
+    async fn save(&mut self, id: NodeId) -> Result<Option<NodeState>, RunError> {
+        self.state(id, Purpose::Checkpoint).await
+    }
+    /// A state that is only read.
+    async fn inspect(&mut self, id: NodeId) -> Result<Option<NodeState>, RunError> {
+        self.state(id, Purpose::Inspection).await
+    }
     /// Asks for the memory that tells where a node lies.
     fn prefetch_place(&self, _id: NodeId) {}
     /// Asks for that of the node itself.
@@ -77,8 +85,8 @@ impl Runner for Direct {
         }
     }
 
-    async fn save(&mut self, id: NodeId) -> Result<Option<NodeState>, RunError> {
-        Ok(self.nodes.get(id.index()).and_then(|n| n.as_ref()).map(|n| n.save()))
+    async fn state(&mut self, id: NodeId, purpose: Purpose) -> Result<Option<NodeState>, RunError> {
+        Ok(self.nodes.get(id.index()).and_then(|n| n.as_ref()).map(|n| n.state(purpose)))
     }
 
     fn prefetch_place(&self, id: NodeId) {
@@ -157,7 +165,7 @@ impl<'a, R: Runner> Core<'a, R> {
         {
             return Ok(Vec::new());
         }
-        let state = self.runner.save(id).await?;
+        let state = self.runner.inspect(id).await?;
         Ok(state
             .as_ref()
             .and_then(|state| state.server())
@@ -348,6 +356,10 @@ pub trait Carrier<'a> {
                 Action::Pause(pause) => {
                     self.note_pause(now, node, pause == Pause::Begins);
                     self.core().account.counted(pause.metric());
+                }
+                Action::Warn(warning) => {
+                    let core = self.core();
+                    core.account.activity.warn(core.name(node), now, &warning);
                 }
                 Action::Finish(end) => self.finish(now, node, end.into()),
             }

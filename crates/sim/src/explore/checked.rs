@@ -4,7 +4,7 @@ use super::attempt::{Attempt, NO_PANIC, Recording, Setup};
 use super::journal::{ANSWERED, Idle, Journal, RESUMES};
 use super::laws::{Breach, World};
 use super::{Reach, Variation, story};
-use crate::many::QuietPanics;
+use hcddl_domain::quiet::QuietPanics;
 use hcddl_domain::{Span, Time};
 use hcddl_plan::measure::outcome::Summary;
 use hcddl_plan::plan::schedule::Schedule;
@@ -89,7 +89,7 @@ impl<'a> Checked<'a> {
 
     /// A panic is a finding, and is not printed a hundred times while its schedule is shrunk.
     pub(super) fn attempt(&self, director: &mut dyn Director) -> Result<Attempt, RunError> {
-        let _quiet = QuietPanics::new();
+        let _quiet = QuietPanics::begin();
         match self.failures {
             Some(_) => self.test(director, true, &mut Journal::default()),
             None => self.setup.attempt(director, true),
@@ -103,7 +103,7 @@ impl<'a> Checked<'a> {
     }
 
     pub(super) fn play_quietly(&self, schedule: &Schedule, stops: bool) -> Result<Attempt, RunError> {
-        let _quiet = QuietPanics::new();
+        let _quiet = QuietPanics::begin();
         match self.failures {
             Some(_) => self.test(&mut ScheduleDirector::new(schedule), stops, &mut Journal::default()),
             None => self.setup.play(schedule, stops),
@@ -117,7 +117,7 @@ impl<'a> Checked<'a> {
     /// As [`Setup::play`].
     pub fn replay(mut self, schedule: &Schedule, is_quiet: bool) -> Result<(Attempt, Vec<String>), RunError> {
         self.limit_events(&self.play_quietly(&Schedule::default(), true)?);
-        let _quiet = is_quiet.then(QuietPanics::new);
+        let _quiet = is_quiet.then(QuietPanics::begin);
         let mut journal = Journal::default();
         journal.kept = Some(Vec::new());
         let attempt = self.test(&mut ScheduleDirector::new(schedule), true, &mut journal)?;
@@ -156,6 +156,7 @@ impl<'a> Checked<'a> {
         let mut attempt =
             Setup { plan: &plan, ..self.setup.clone() }.attempt_with(&mut director, stops, Some(journal))?;
         self.remarks().first_timer = journal.first_timer;
+        self.remarks().warnings.append(&mut journal.warnings);
         let Some((summary, record)) = attempt.summary.as_ref().zip(attempt.record()) else {
             return Ok(attempt);
         };

@@ -41,6 +41,7 @@ pub(super) struct Journal {
     /// The run may end when this client gets work.
     pub awaited: Option<Idle>,
     pub first_timer: Option<Span>,
+    pub warnings: std::collections::BTreeSet<String>,
     steps: usize,
     commits: u64,
     servers: BTreeMap<NodeId, Server>,

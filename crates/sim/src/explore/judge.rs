@@ -159,6 +159,11 @@ impl Observer for Judge<'_> {
                     self.commits += u64::from(self.world.is_root(node));
                     self.ask(|law| law.commit(at, commit));
                 }
+                Action::Warn(warning) => {
+                    if let Some(journal) = &mut self.journal {
+                        journal.warnings.insert(format!("the policy {warning}"));
+                    }
+                }
                 effect => self.ask(|law| law.effect(at, effect)),
             }
         }

@@ -97,7 +97,7 @@ impl<R: Runner> Conductor<'_, R> {
             };
             if node.children.iter().any(|child| has_one_push(&child))
                 && let Some(server) =
-                    self.core.runner.save(id).await?.as_ref().and_then(|state| state.server())
+                    self.core.runner.inspect(id).await?.as_ref().and_then(|state| state.server())
             {
                 let busy: BTreeSet<NodeId> = server.busy_clients().collect();
                 unanswered
@@ -114,7 +114,7 @@ impl<R: Runner> Conductor<'_, R> {
             if waits.len() == NAMED || node.children.is_empty() || self.down.contains(&id) {
                 continue;
             }
-            let Some(state) = self.core.runner.save(id).await? else { continue };
+            let Some(state) = self.core.runner.inspect(id).await? else { continue };
             let Some(server) = state.server() else { continue };
             let busy: Vec<NodeId> = server.busy_clients().collect();
             let is_idle = |child: &NodeId| busy.binary_search(child).is_err() && !self.down.contains(child);

@@ -451,6 +451,7 @@ impl<'a, R: Runner> Conductor<'a, R> {
         self.compute
             .uncounted(self.core.tools.learner.as_ref())
             .into_iter()
+            .chain(self.core.account.activity.warnings.clone())
             .chain(self.weights.warnings(self.plan))
             .chain(hcddl_plan::verdict::kept_alive_by_timers(&record))
             .for_each(|text| record.warn(text));
@@ -506,7 +507,7 @@ impl<'a, R: Runner> Conductor<'a, R> {
         }
         for (i, node) in self.plan.nodes.iter().enumerate() {
             if node.role.tier().is_some() {
-                let state = self.core.runner.save(NodeId(i as u32)).await?;
+                let state = self.core.runner.inspect(NodeId(i as u32)).await?;
                 known += state.map_or(0, |state| state.waiting());
             }
         }
@@ -523,9 +524,9 @@ impl<'a, R: Runner> Conductor<'a, R> {
             }
             // Once for all its children: a state is a copy, as large as they are many.
             let parent = NodeId(i as u32);
-            let Some(NodeState::Reliable(its)) = self.core.runner.save(parent).await? else { continue };
+            let Some(NodeState::Reliable(its)) = self.core.runner.inspect(parent).await? else { continue };
             for child in &node.children {
-                if let Some(NodeState::Reliable(own)) = self.core.runner.save(*child).await? {
+                if let Some(NodeState::Reliable(own)) = self.core.runner.inspect(*child).await? {
                     count += own.0.undelivered(*child, parent, &its.0, &UPDATE);
                 }
             }

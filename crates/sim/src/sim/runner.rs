@@ -2,7 +2,7 @@
 
 use hcddl_domain::NodeId;
 use hcddl_plan::measure::outcome::RunnerKind;
-use hcddl_protocol::node::{Actions, Cx, Event, Node, NodeState};
+use hcddl_protocol::node::{Actions, Cx, Event, Node, NodeState, Purpose};
 use hcddl_runtime::run::RunError;
 use hcddl_runtime::run::actors::Actors;
 use hcddl_runtime::run::carrier::{Direct, Runner};
@@ -48,10 +48,10 @@ impl Runner for AnyRunner {
         }
     }
 
-    async fn save(&mut self, id: NodeId) -> Result<Option<NodeState>, RunError> {
+    async fn state(&mut self, id: NodeId, purpose: Purpose) -> Result<Option<NodeState>, RunError> {
         match self {
-            Self::Direct(runner) => runner.save(id).await,
-            Self::Actors(runner) => runner.save(id).await,
+            Self::Direct(runner) => runner.state(id, purpose).await,
+            Self::Actors(runner) => runner.state(id, purpose).await,
         }
     }
 

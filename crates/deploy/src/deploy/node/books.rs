@@ -331,7 +331,8 @@ impl<'a> Books<'a> {
         self.dir.sync()?;
         hcddl_files::atomic::sync_folder(&self.place.own)?;
         // The last file: who finds it takes the run for done.
-        self.dir.write(NodeResult::FILE, &hcddl_files::json(&result))?;
+        let file = crate::deploy::result::ResultFile { result: &result, activity: &account.activity };
+        self.dir.write(NodeResult::FILE, &hcddl_files::json(&file))?;
         self.progress.state = if good { NodeState::Finished } else { NodeState::Failed };
         self.note_evaluation();
         self.progress.now = now.0;

@@ -15,6 +15,13 @@ struct Correction {
 
 const CORRECTIONS: &[Correction] = &[
     Correction {
+        until: Revision::SIXTH,
+        affects: |plan| {
+            plan.algorithms().any(|own| !own.is_declared && (own.abilities.rule || plan.tiers.len() > 1))
+        },
+        text: "a Rust policy's rule, and the work that it assigns to local servers, take effect without `abilities`",
+    },
+    Correction {
         until: Revision::FIFTH,
         affects: |plan| plan.tiers.iter().any(|tier| tier.policy.name == "afl"),
         text: "the order of arrival no longer changes the last bits of the weights of `afl`",

@@ -1,6 +1,7 @@
 //! The distinct servers of a plan with their components built, for checks that span several sections.
 
 use super::{Resolver, tiers};
+use crate::plan::extension::Algorithm;
 use crate::plan::{NodePlan, Plan, Role, TierPlan};
 use hcddl_domain::NodeId;
 use hcddl_domain::error::UserError;
@@ -14,6 +15,7 @@ use std::sync::Arc;
 pub(super) struct Server<'p> {
     pub tier: &'p TierPlan,
     pub composition: Composition,
+    pub algorithm: Option<Algorithm>,
     pub aggregator: Arc<dyn FoldRule>,
     /// The written selector, if the policy uses it.
     pub selector: Option<Box<dyn Selector>>,
@@ -87,5 +89,6 @@ fn build<'p>(
         selector = Some(build_selector(choice)?);
     }
     let is_sharded = node.parent.is_none() && plan.holders().count() > 1;
-    Ok(Server { tier, composition, aggregator, selector, clients, is_sharded, keys })
+    let algorithm = node.role.tier().and_then(|tier| *plan.extension().algorithms.get(tier)?);
+    Ok(Server { algorithm, tier, composition, aggregator, selector, clients, is_sharded, keys })
 }

@@ -5,7 +5,7 @@ use super::relay::{Relay, RelayState, TICK};
 use super::root::{JUDGED, Root, RootConfig, RootState};
 use super::{EvaluationState, OWN};
 use crate::node::kinds::UPDATE;
-use crate::node::{Actions, Cx, Event, Node, NodeState};
+use crate::node::{Actions, Cx, Event, Node, NodeState, Purpose};
 use hcddl_domain::{NodeId, Params, Time, Token, Version};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -46,7 +46,7 @@ impl EvaluatingServer {
         root: Option<RootConfig>,
         saved: Option<EvaluationState>,
     ) -> Self {
-        let (wrapped, is_new) = (inner.save(), saved.is_none());
+        let (wrapped, is_new) = (inner.state(Purpose::Inspection), saved.is_none());
         let mut state = saved.unwrap_or_default();
         if let Some(model) = wrapped.model() {
             state.replace_model(&Params::absent(0), &model);
@@ -147,8 +147,8 @@ impl Node for EvaluatingServer {
         }
     }
 
-    fn save(&self) -> NodeState {
-        let inner = self.inner.save();
+    fn state(&self, purpose: Purpose) -> NodeState {
+        let inner = self.inner.state(purpose);
         let root = match &self.root {
             Some(root) if root.config.is_dormant => return inner,
             root => root.as_ref().map(|root| root.state.clone()).unwrap_or_default(),

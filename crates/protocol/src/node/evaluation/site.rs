@@ -2,7 +2,7 @@
 
 use super::message::{Request, coded};
 use super::{Evaluate, EvaluationState, OWN};
-use crate::node::{Action, Actions, Cx, Event, Node, NodeState, Outcome};
+use crate::node::{Action, Actions, Cx, Event, Node, NodeState, Outcome, Purpose};
 use hcddl_domain::digest::of_values;
 use hcddl_domain::{Coded, JobId, NodeId, Version};
 use serde::{Deserialize, Serialize};
@@ -106,7 +106,8 @@ impl Node for EvaluatingSite {
         }
     }
 
-    fn save(&self) -> NodeState {
-        EvaluationState { site: self.state.clone(), ..EvaluationState::default() }.around(self.inner.save())
+    fn state(&self, purpose: Purpose) -> NodeState {
+        EvaluationState { site: self.state.clone(), ..EvaluationState::default() }
+            .around(self.inner.state(purpose))
     }
 }

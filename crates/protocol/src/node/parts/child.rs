@@ -2,7 +2,7 @@
 
 use super::{Cut, JOB_BIT, PART_MODEL, PART_UPDATE, PartsState, gift};
 use crate::node::kinds::{ASSIGN, CANCEL, UPDATE};
-use crate::node::{Action, Actions, Cx, Event, Node, NodeState, Outcome, Work};
+use crate::node::{Action, Actions, Cx, Event, Node, NodeState, Outcome, Purpose, Work};
 use hcddl_domain::{Body, Data, Head, JobId, Message, NodeId, Params, Progress, Version};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -209,7 +209,7 @@ impl Node for Divided {
         }
     }
 
-    fn save(&self) -> NodeState {
-        NodeState::Parts(Box::new((PartsState::Child(self.state.clone()), self.inner.save())))
+    fn state(&self, purpose: Purpose) -> NodeState {
+        NodeState::Parts(Box::new((PartsState::Child(self.state.clone()), self.inner.state(purpose))))
     }
 }

@@ -3,7 +3,7 @@
 use super::{Chosen, DECIDED, Decision, GOT, PART, PART_MODEL, PART_UPDATE, Wanted, decisions, update_name};
 use crate::attack::Lie;
 use crate::node::work::{Fold, FoldInput, Folded, OptState, UpdateKind, Work};
-use crate::node::{Action, Actions, Commit, Cx, Event, Jobs, Node, NodeState, Outcome};
+use crate::node::{Action, Actions, Commit, Cx, Event, Jobs, Node, NodeState, Outcome, Purpose};
 use crate::policy::fold::{Counting, Demands, FoldRule, Liars, Sender};
 use crate::policy::optimizer::ServerOptimizer;
 use hcddl_domain::{Data, Head, JobId, Message, NodeId, Params, Strange, Version};
@@ -375,7 +375,7 @@ impl Node for Holder {
         }
     }
 
-    fn save(&self) -> NodeState {
+    fn state(&self, _: Purpose) -> NodeState {
         NodeState::Holder(Box::new(self.state.clone()))
     }
 }

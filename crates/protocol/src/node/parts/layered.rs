@@ -6,7 +6,7 @@
 
 use super::{GOT, PART_MODEL, PART_UPDATE, gift};
 use crate::node::kinds::{ASSIGN, CANCEL, PULL, READY, UPDATE};
-use crate::node::{Action, Actions, Cx, Event, Jobs, Node, NodeState, Outcome, Work};
+use crate::node::{Action, Actions, Cx, Event, Jobs, Node, NodeState, Outcome, Purpose, Work};
 use hcddl_domain::work::{Passed, SliceMade, SliceStep, SliceWay, Trained};
 use hcddl_domain::{Data, Head, JobId, Message, NodeId, Params, Progress, Version};
 use serde::{Deserialize, Serialize};
@@ -373,7 +373,7 @@ impl Node for Layered {
         }
     }
 
-    fn save(&self) -> NodeState {
+    fn state(&self, _: Purpose) -> NodeState {
         NodeState::Layered(Box::new(self.state.clone()))
     }
 }

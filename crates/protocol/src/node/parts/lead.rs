@@ -3,7 +3,7 @@
 use super::{Chosen, Cut, Decision, GOT, PART, PartsState, Wanted, decided};
 use crate::node::kinds::{ASSIGN, UPDATE};
 use crate::node::work::{Fold, FoldInput, Work};
-use crate::node::{Action, Actions, Commit, Cx, End, Event, Node, NodeState};
+use crate::node::{Action, Actions, Commit, Cx, End, Event, Node, NodeState, Purpose};
 use crate::policy::Why;
 use crate::policy::fold::Sender;
 use hcddl_domain::{Head, Message, NodeId, Params, Version};
@@ -227,7 +227,7 @@ impl Node for Lead {
         }
     }
 
-    fn save(&self) -> NodeState {
-        NodeState::Parts(Box::new((PartsState::Lead(self.state.clone()), self.inner.save())))
+    fn state(&self, purpose: Purpose) -> NodeState {
+        NodeState::Parts(Box::new((PartsState::Lead(self.state.clone()), self.inner.state(purpose))))
     }
 }

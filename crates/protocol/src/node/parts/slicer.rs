@@ -3,7 +3,7 @@
 
 use super::{GOT, PART_MODEL, PART_UPDATE, update_name};
 use crate::node::kinds::{ASSIGN, UPDATE};
-use crate::node::{Action, Actions, Cx, Event, Node, NodeState};
+use crate::node::{Action, Actions, Cx, Event, Node, NodeState, Purpose};
 use hcddl_domain::{Data, Head, Message, NodeId, Params, Version};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -134,7 +134,7 @@ impl Node for Slicer {
         }
     }
 
-    fn save(&self) -> NodeState {
-        NodeState::Sliced(Box::new((self.state.clone(), self.inner.save())))
+    fn state(&self, purpose: Purpose) -> NodeState {
+        NodeState::Sliced(Box::new((self.state.clone(), self.inner.state(purpose))))
     }
 }

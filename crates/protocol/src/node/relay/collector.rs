@@ -3,7 +3,7 @@
 use super::ways::Ways;
 use super::{BRING, CANNOT_MERGE, HOLDS, MERGED, OWN, PASS, RelayState, SUM, about, child_of};
 use crate::node::kinds::{ASSIGN, CANCEL, UPDATE};
-use crate::node::{Action, Actions, Cx, Event, Node, NodeState};
+use crate::node::{Action, Actions, Cx, Event, Node, NodeState, Purpose};
 use hcddl_domain::{Head, Message, NodeId, Span, Time, Token};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -277,7 +277,7 @@ impl Node for Collector {
         }
     }
 
-    fn save(&self) -> NodeState {
-        NodeState::Relay(Box::new((RelayState::Collector(self.state.clone()), self.inner.save())))
+    fn state(&self, purpose: Purpose) -> NodeState {
+        NodeState::Relay(Box::new((RelayState::Collector(self.state.clone()), self.inner.state(purpose))))
     }
 }

@@ -2,7 +2,7 @@
 
 use super::{AGAIN, CANNOT, GIVE, GOT, RelayState, about, child_of, gift};
 use crate::node::kinds::ASSIGN;
-use crate::node::{Actions, Cx, Event, Node, NodeState};
+use crate::node::{Actions, Cx, Event, Node, NodeState, Purpose};
 use hcddl_domain::{Head, Message, NodeId, Version};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -108,7 +108,7 @@ impl Node for Hop {
         }
     }
 
-    fn save(&self) -> NodeState {
-        NodeState::Relay(Box::new((RelayState::Hop(self.state.clone()), self.inner.save())))
+    fn state(&self, purpose: Purpose) -> NodeState {
+        NodeState::Relay(Box::new((RelayState::Hop(self.state.clone()), self.inner.state(purpose))))
     }
 }

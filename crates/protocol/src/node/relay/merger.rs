@@ -3,7 +3,7 @@
 use super::{BRING, CANNOT_MERGE, HOLDS, MERGED, OWN, PART, PASS, RelayState, SUM, about, child_of};
 use crate::node::kinds::UPDATE;
 use crate::node::work::{FoldInput, Work};
-use crate::node::{Action, Actions, Cx, Event, Fold, Node, NodeState, Outcome};
+use crate::node::{Action, Actions, Cx, Event, Fold, Node, NodeState, Outcome, Purpose};
 use crate::policy::fold::{Counting, Sum};
 use hcddl_domain::{Data, Head, JobId, Message, NodeId, Params};
 use serde::{Deserialize, Serialize};
@@ -187,7 +187,7 @@ impl Node for Merger {
         }
     }
 
-    fn save(&self) -> NodeState {
-        NodeState::Relay(Box::new((RelayState::Merger(self.state.clone()), self.inner.save())))
+    fn state(&self, purpose: Purpose) -> NodeState {
+        NodeState::Relay(Box::new((RelayState::Merger(self.state.clone()), self.inner.state(purpose))))
     }
 }

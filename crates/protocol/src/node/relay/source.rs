@@ -3,7 +3,7 @@
 use super::ways::Ways;
 use super::{AGAIN, CANNOT, GIVE, GOT, RelayState, about, child_of, gift};
 use crate::node::kinds::ASSIGN;
-use crate::node::{Action, Actions, Cx, Event, Node, NodeState};
+use crate::node::{Action, Actions, Cx, Event, Node, NodeState, Purpose};
 use hcddl_domain::{Head, Message, NodeId, Time, Version};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -225,7 +225,7 @@ impl Node for Source {
         }
     }
 
-    fn save(&self) -> NodeState {
-        NodeState::Relay(Box::new((RelayState::Source(self.state.clone()), self.inner.save())))
+    fn state(&self, purpose: Purpose) -> NodeState {
+        NodeState::Relay(Box::new((RelayState::Source(self.state.clone()), self.inner.state(purpose))))
     }
 }

@@ -29,6 +29,7 @@ pub fn effect(action: Action, me: NodeId) -> Option<Effect> {
         Action::Notify(notice) => Effect::Send { to: me, message: notice::encode(notice) },
         Action::Pause(pause) => Effect::Record(pause.metric()),
         Action::Finish(end) => Effect::Finish(end.into()),
+        Action::Warn(_) => return None,
     })
 }
 

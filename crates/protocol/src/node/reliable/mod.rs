@@ -7,7 +7,7 @@
 //! return is the first of a new era, and nobody waits for one that nobody keeps.
 
 use super::kinds::ACK;
-use super::{Action, Actions, Cx, Event, Metric, Node, NodeState};
+use super::{Action, Actions, Cx, Event, Metric, Node, NodeState, Purpose};
 use hcddl_domain::planted::Planted;
 use hcddl_domain::{Detail, Era, Head, Kind, Lane, Message, NodeId, Span, Token};
 use serde::{Deserialize, Serialize};
@@ -304,8 +304,8 @@ impl Node for Reliable {
         }
     }
 
-    fn save(&self) -> NodeState {
-        NodeState::Reliable(Box::new((self.state.clone(), self.inner.save())))
+    fn state(&self, purpose: Purpose) -> NodeState {
+        NodeState::Reliable(Box::new((self.state.clone(), self.inner.state(purpose))))
     }
 }
 

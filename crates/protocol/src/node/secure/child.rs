@@ -6,7 +6,7 @@ use super::retry::{take_round, version_of};
 use super::{BUNDLE, KEYS, Mask, OPEN, REVEAL, ROSTER, SHARES, Scheme, Secret, SecureConfig, SecureState};
 use super::{entries, entries_of, entry, message, payload, shamir};
 use crate::node::kinds::{ASSIGN, UPDATE};
-use crate::node::{Action, Actions, Cx, Event, Node, NodeState, Outcome, Work};
+use crate::node::{Action, Actions, Cx, Event, Node, NodeState, Outcome, Purpose, Work};
 use hcddl_domain::{Data, Era, Head, JobId, Message, NodeId, Progress, Strange, Task};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -343,7 +343,7 @@ impl Node for Child {
         }
     }
 
-    fn save(&self) -> NodeState {
-        NodeState::Secure(Box::new((SecureState::Child(self.state.clone()), self.inner.save())))
+    fn state(&self, purpose: Purpose) -> NodeState {
+        NodeState::Secure(Box::new((SecureState::Child(self.state.clone()), self.inner.state(purpose))))
     }
 }

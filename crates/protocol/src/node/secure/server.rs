@@ -10,7 +10,7 @@ use super::{
 use super::{entries, entries_of, entry, keys, message, payload, shamir};
 use crate::node::kinds::{ASSIGN, CANCEL, FAILED, UPDATE};
 use crate::node::server::REPEAT;
-use crate::node::{Action, Actions, Cx, End, Event, Node, NodeState, Outcome, Work};
+use crate::node::{Action, Actions, Cx, End, Event, Node, NodeState, Outcome, Purpose, Work};
 use crate::policy::Why;
 use hcddl_domain::{Data, Head, JobId, Message, NodeId, Params, Progress, Strange, Task};
 use serde::{Deserialize, Serialize};
@@ -471,7 +471,7 @@ impl Node for Blind {
         }
     }
 
-    fn save(&self) -> NodeState {
-        NodeState::Secure(Box::new((SecureState::Server(self.state.clone()), self.inner.save())))
+    fn state(&self, purpose: Purpose) -> NodeState {
+        NodeState::Secure(Box::new((SecureState::Server(self.state.clone()), self.inner.state(purpose))))
     }
 }

@@ -22,15 +22,14 @@ impl Server {
             (grant.offered, grant.sent) = (false, None);
         }
         self.policy.note_failed_job(child);
-        let verdict = self.ask(cx, PolicyEvent::Lost(child));
-        let ends_round = !verdict.fold.is_empty();
-        self.obey(cx, verdict, out);
+        let decision = self.ask(cx, PolicyEvent::Lost(child).into(), out);
+        let ends_round = !decision.verdict.fold.is_empty();
+        self.obey(cx, decision, out);
         if ends_round {
             self.state.returning = Some(child);
         } else {
             self.readmit(child);
-            let verdict = self.ask(cx, PolicyEvent::Joined(child));
-            self.obey(cx, verdict, out);
+            self.tell(cx, PolicyEvent::Joined(child).into(), out);
         }
     }
 
@@ -43,25 +42,30 @@ impl Server {
         if let Some(child) = returning {
             self.readmit(child);
         }
-        let mut verdict = self.ask(cx, PolicyEvent::Folded);
-        let Some(child) = returning else { return self.obey(cx, verdict, out) };
-        if !verdict.fold.is_empty() {
+        let mut decision = self.ask(cx, PolicyEvent::Folded.into(), out);
+        let Some(child) = returning else { return self.obey(cx, decision, out) };
+        if !decision.verdict.fold.is_empty() {
             // No event may come during that aggregation.
-            if !verdict.replies.contains_key(&child) {
+            if !decision.verdict.replies.contains_key(&child) {
                 self.state.children.change(child, |known| known.alive = false);
                 self.state.returning = returning;
             }
-            return self.obey(cx, verdict, out);
+            return self.obey(cx, decision, out);
         }
         // Its job waits until the policy has heard of its return, because a client that joins has no work.
-        let assignment = verdict.replies.get(&child).copied();
-        verdict.replies = verdict.replies.into_iter().filter(|(other, _)| *other != child).collect();
-        self.obey(cx, verdict, out);
-        let mut verdict = self.ask(cx, PolicyEvent::Joined(child));
+        let assignment = decision.verdict.replies.get(&child).copied();
+        let values = decision.extra.remove(&child);
+        decision.verdict.replies =
+            decision.verdict.replies.into_iter().filter(|(other, _)| *other != child).collect();
+        self.obey(cx, decision, out);
+        let mut decision = self.ask(cx, PolicyEvent::Joined(child).into(), out);
         if let Some(assignment) = assignment {
-            verdict.replies.insert(child, assignment);
+            decision.verdict.replies.insert(child, assignment);
+            if let Some(values) = values {
+                decision.extra.entry(child).or_insert(values);
+            }
         }
-        self.obey(cx, verdict, out);
+        self.obey(cx, decision, out);
     }
 
     /// A client is there again, and its clock begins with that of the slowest.

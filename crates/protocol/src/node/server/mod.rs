@@ -6,11 +6,13 @@
 
 mod algorithm;
 mod claims;
+mod decision;
 mod failure;
 mod inbox;
 mod parent;
 mod quorum;
 mod rule;
+mod settings;
 mod state;
 #[cfg(test)]
 mod tests;
@@ -18,6 +20,7 @@ mod time;
 mod trace;
 mod update;
 
+pub use super::released::ServerConfig;
 #[doc(hidden)]
 pub use algorithm::AlgorithmConfig;
 #[doc(hidden)]
@@ -25,101 +28,39 @@ pub use failure::FAILED_JOBS;
 #[doc(hidden)]
 pub use quorum::Quorum;
 pub(super) use quorum::REPEAT;
+#[doc(hidden)]
+pub use settings::ServerSettings;
+pub use settings::Traffic;
 pub use state::ServerState;
 
-use super::kinds::{CANCEL, GO_ON, SEND};
-use super::uplink::{self, Uplink, UplinkConfig};
-use super::work::{OptState, Outcome, UpdateKind};
-use super::{Actions, Cx, Event, Jobs, Node, NodeState};
-use crate::attack::Lie;
+use super::uplink::{self, Uplink};
+use super::work::Outcome;
+use super::{Action, Actions, Cx, Event, Node, NodeState, Purpose, Warning};
 use crate::policy::algorithm::Event as AlgorithmEvent;
-use crate::policy::fold::{Counting, FoldRule};
-use crate::policy::optimizer::ServerOptimizer;
-use crate::policy::{Child, LocalMethod, Order, Policy, PolicyEvent, Verdict};
-use hcddl_domain::behaviour::{Behaviour, Legacy};
+use crate::policy::{Policy, PolicyEvent, StoredState, UnreadableState};
+use algorithm::Algorithm;
+use hcddl_domain::behaviour::Legacy;
 use hcddl_domain::cache::prefetch;
-use hcddl_domain::{ByUpdate, Era, Head, JobId, Message, NodeId, Params, Task, Token, Version};
-use serde::{Deserialize, Serialize};
+use hcddl_domain::{JobId, NodeId, Params, Token, Version};
 use state::Input;
-use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
-use std::sync::Arc;
-use time::PolicyTime;
-
-/// How a new model reaches the clients.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
-#[serde(rename_all = "snake_case")]
-pub enum Traffic {
-    /// The server sends it when its policy says so.
-    #[default]
-    Broadcast,
-    /// The server announces it, and each client pulls it.
-    Pull,
-    /// Nodes that have it forward it over the links that were fastest so far (TSEngine).
-    Relay,
-    /// Like `relay`; clients also sum their updates on the way to the server.
-    Overlay,
-}
-
-impl Traffic {
-    /// Whether children talk to each other.
-    #[must_use]
-    pub fn is_between_children(self) -> bool {
-        matches!(self, Self::Relay | Self::Overlay)
-    }
-}
-
-/// What a server is told once.
-#[derive(Clone)]
-pub struct ServerConfig {
-    /// Its children, ascending.
-    pub children: Vec<NodeId>,
-    /// Children that are not there at the start.
-    pub absent: BTreeSet<NodeId>,
-    /// How it combines updates.
-    pub rule: Arc<dyn FoldRule>,
-    /// What each of them counts.
-    pub counting: Counting,
-    /// How it applies the aggregate; `None` for a server that only forwards aggregates.
-    pub apply: Option<Arc<dyn ServerOptimizer>>,
-    /// What its children send.
-    pub update: UpdateKind,
-    /// What they do around their training jobs.
-    pub method: Option<Arc<dyn LocalMethod>>,
-    /// What it pushes to its parent; `None` at the root.
-    pub uplink: Option<UplinkConfig>,
-    /// How children get the new model.
-    pub traffic: Traffic,
-    /// Codec of updates from its children: index into the plan's codecs.
-    pub codec_up: Option<u16>,
-    /// Codec of models to its children.
-    pub codec_down: Option<u16>,
-    /// Largest Euclidean norm of an update; a longer one is shortened.
-    pub max_norm: Option<f64>,
-    /// Who of its children lies, and how; usually nobody.
-    pub lies: Arc<[Lie]>,
-    /// Commits after which the root ends the run.
-    pub rounds: Option<u64>,
-    /// Which of its lives this is: how often the server was started before.
-    pub life: u32,
-}
 
 /// See the module.
 pub struct Server {
-    config: ServerConfig,
+    config: ServerSettings,
     state: ServerState,
     policy: Box<dyn Policy>,
     /// Beside the state, not in it: an uplink is its plan and what it knows, together or not at all.
     uplink: Option<Uplink>,
+    algorithm: Algorithm,
     /// At hand, so that a child's place can be guessed without waiting for memory.
     first_child: NodeId,
-    quorum: Option<Box<(Quorum, String)>>,
-    behaviour: Behaviour,
-    /// Whether a round begins only when the children can have its model.
-    has_barrier: bool,
-    passes_steps: bool,
-    algorithm: Option<Box<algorithm::Algorithm>>,
-    names: Option<std::sync::Arc<[String]>>,
+    /// The policy's state before the start, where a quorum may repeat a round.
+    unstarted: Vec<u8>,
+    /// Why a restarted policy has recalled nothing, until that is reported.
+    unreadable: Option<UnreadableState>,
+    /// Each kind is reported once.
+    tolerated: Vec<std::mem::Discriminant<crate::policy::InvalidDecision>>,
 }
 
 /// The policy's one timer.
@@ -133,107 +74,80 @@ pub fn may_continue_training(timer: Token) -> bool {
 }
 
 impl Server {
-    /// A new server with this model, or one that continues.
+    /// A new server with this model.
+    #[doc(hidden)]
     #[must_use]
-    pub fn new(
-        mut config: ServerConfig,
-        mut policy: Box<dyn Policy>,
-        init: &Params,
-        state: Option<ServerState>,
-    ) -> Self {
-        let mut state = state.unwrap_or_else(|| ServerState {
-            model: init.clone(),
-            version: Version(0),
-            commits: 0,
-            opt: OptState::default(),
-            beside: vec![init.zeros(); config.method.as_ref().map_or(0, |m| m.vectors().served)],
-            children: config.children.iter().map(|id| (*id, newcomer(&config, *id))).collect(),
-            grants: config.children.iter().map(|id| (*id, None)).collect(),
-            pending: ByUpdate::default(),
-            held: ByUpdate::default(),
-            inbox: inbox::Inbox::default(),
-            folding: None,
-            decoding: BTreeMap::new(),
-            encoded: None,
-            encoding: None,
-            asked: BTreeMap::new(),
-            contributors: Vec::new(),
-            next_update: 0,
-            jobs: Jobs::default(),
-            finished: false,
-            time: PolicyTime::default(),
-            uplink: None,
-            policy: String::new(),
-            attendance: None,
-            parent_models: 0,
-            postponed: None,
-            is_encoding_outdated: false,
-            returning: None,
-            parent_steps: 0,
-            algorithm: None,
-        });
-        if !state.policy.is_empty() {
-            policy.load(&state.policy).expect("a state that this policy saved");
-        }
-        policy.count_parent_models(state.parent_models);
-        let saved = state.uplink.take();
-        let uplink = config.uplink.take().map(|uplink| Uplink::new(uplink, config.update, init, saved));
-        let first_child = config.children.first().copied().unwrap_or(NodeId(0));
-        Self {
-            config,
-            state,
-            policy,
-            uplink,
-            first_child,
-            quorum: None,
-            behaviour: Behaviour::default(),
-            has_barrier: false,
-            passes_steps: false,
-            names: None,
-            algorithm: None,
-        }
+    pub fn start(config: ServerSettings, policy: Box<dyn Policy>, init: &Params) -> Self {
+        let state = ServerState::new(&config, init);
+        Self::assemble(config, policy, init, state)
     }
 
-    /// A server that starts again from a durable state: its model and version survive, and what its policy has learned; its
-    /// connections and running work do not.
+    /// A server that continues as if nothing had happened.
+    #[doc(hidden)]
+    pub fn resume(
+        config: ServerSettings,
+        policy: Box<dyn Policy>,
+        init: &Params,
+        mut state: ServerState,
+    ) -> Result<Self, UnreadableState> {
+        let StoredState(stored) = std::mem::take(&mut state.policy);
+        let mut server = Self::assemble(config, policy, init, state);
+        if !stored.is_empty() {
+            server.policy.load_bytes(&stored)?;
+            server.policy.count_parent_models(server.state.parent_models);
+        }
+        Ok(server)
+    }
+
+    /// See [`Server::restarted`].
+    #[doc(hidden)]
     #[must_use]
-    pub fn restarted(
-        config: ServerConfig,
+    pub fn restart(
+        config: ServerSettings,
         policy: Box<dyn Policy>,
         init: &Params,
         saved: ServerState,
     ) -> Self {
-        let mut server = Self::new(config, policy, init, None);
-        // Where a run goes on under another policy, that one has nothing to recall.
-        let _ = server.policy.recall(&saved.policy);
-        server.state.model = saved.model;
-        server.state.version = saved.version;
-        server.state.commits = saved.commits;
-        server.state.parent_models = saved.parent_models;
-        server.policy.count_parent_models(saved.parent_models);
-        server.state.opt = saved.opt;
-        server.state.beside = saved.beside;
-        server.state.jobs = saved.jobs;
-        server.state.next_update = saved.next_update;
+        let ServerState { model, version, commits, parent_models, opt, beside, jobs, next_update, .. } =
+            saved;
+        let new = ServerState::new(&config, init);
+        let state =
+            ServerState { model, version, commits, parent_models, opt, beside, jobs, next_update, ..new };
+        let mut server = Self::assemble(config, policy, init, state);
+        // A built-in policy fails only where the run goes on under another one, which has nothing to recall.
+        server.unreadable =
+            server.policy.recall_bytes(&saved.policy.0).err().filter(|_| !server.policy.reads_only_view());
+        server.policy.count_parent_models(parent_models);
         server
     }
 
-    /// Sets whether updates report the size of their sender's dataset. A push then reports the total size of its
-    /// contributors, however often each has contributed.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn with_reported_sizes(mut self, reported: bool) -> Self {
-        if let Some(uplink) = &mut self.uplink {
-            uplink.reported_sizes = reported;
+    fn assemble(
+        mut config: ServerSettings,
+        mut policy: Box<dyn Policy>,
+        init: &Params,
+        mut state: ServerState,
+    ) -> Self {
+        let mut unstarted = Vec::new();
+        if config.quorum.is_some() {
+            unstarted = policy.save_bytes();
+            state.attendance.get_or_insert_with(|| Box::new(quorum::Attendance::of(&state.children)));
         }
-        self
-    }
-
-    /// Sets the behaviour of a stored run, and whether the policy has rounds that end with one commit.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn with_rules(self, behaviour: Behaviour, has_barrier: bool) -> Self {
-        Self { behaviour, has_barrier, ..self }
+        policy.count_parent_models(state.parent_models);
+        let saved = state.uplink.take();
+        Self {
+            uplink: config.uplink.take().map(|uplink| Uplink::new(uplink, config.update, init, saved)),
+            algorithm: Algorithm::new(
+                std::mem::take(&mut config.algorithm),
+                *state.algorithm.take().unwrap_or_default(),
+            ),
+            first_child: config.children.first().copied().unwrap_or(NodeId(0)),
+            config,
+            state,
+            policy,
+            unstarted,
+            unreadable: None,
+            tolerated: Vec::new(),
+        }
     }
 
     /// The part of the model that is exchanged in the round of a version.
@@ -246,28 +160,6 @@ impl Server {
         let place = child.0.wrapping_sub(self.first_child.0) as usize;
         self.state.children.prefetch(place);
         self.state.grants.prefetch(place);
-    }
-
-    fn ask(&mut self, cx: &Cx, event: PolicyEvent) -> Verdict {
-        self.ask_about(cx, AlgorithmEvent::Server(event))
-    }
-
-    #[inline]
-    fn ask_about(&mut self, cx: &Cx, event: AlgorithmEvent) -> Verdict {
-        match self.names.clone() {
-            Some(names) => self.ask_traced(cx, event, &names),
-            None => self.ask_untraced(cx, event),
-        }
-    }
-
-    #[inline]
-    fn ask_untraced(&mut self, cx: &Cx, event: AlgorithmEvent) -> Verdict {
-        match event {
-            AlgorithmEvent::Server(event) if self.algorithm.is_none() => {
-                self.policy.on(event, &self.state.view(cx))
-            }
-            event => self.decide(cx, event),
-        }
     }
 
     /// Hands queued inputs to the policy until a fold runs.
@@ -293,8 +185,7 @@ impl Server {
                 Input::Event(PolicyEvent::Start) if self.postpones(PolicyEvent::Start) => return,
                 Input::Event(event) => event,
                 Input::Parent => {
-                    let verdict = self.ask_about(cx, AlgorithmEvent::Parent);
-                    self.obey(cx, verdict, out);
+                    self.tell(cx, AlgorithmEvent::Parent, out);
                     continue;
                 }
                 Input::Failed(child, era, version) => {
@@ -305,8 +196,9 @@ impl Server {
                     let known = &self.state.children[&child];
                     // Not one that was cancelled or lost since.
                     if known.busy && known.holds == version {
-                        let verdict = self.policy.asked(child, &self.state.view(cx));
-                        self.obey(cx, verdict, out);
+                        let mut decision = self.policy.asked(child, &self.state.view(cx)).into();
+                        self.validate(&mut decision, out);
+                        self.obey(cx, decision, out);
                     }
                     continue;
                 }
@@ -318,58 +210,7 @@ impl Server {
                 }
                 self.readmit(child);
             }
-            let verdict = self.ask(cx, event);
-            self.obey(cx, verdict, out);
-        }
-    }
-
-    fn obey(&mut self, cx: &Cx, verdict: Verdict, out: &mut Actions) {
-        for (id, why) in verdict.dropped {
-            self.drop_update(id, why, out);
-        }
-        // Before the replies, so that a child which is cancelled and gets new work is not cancelled in that. Few verdicts have any, and to
-        // walk an empty tree is not free.
-        if !(verdict.cancel.is_empty() && verdict.orders.is_empty()) {
-            self.command(&verdict.cancel, &verdict.orders, out);
-        }
-        if self.algorithm.is_some() {
-            self.obey_requests(cx, !verdict.fold.is_empty(), out);
-        }
-        if let Some(request) = verdict.timer {
-            self.state.time.request(cx.now, request, out);
-        }
-        for (child, assignment) in verdict.replies {
-            self.reply(child, assignment, out);
-        }
-        if !verdict.fold.is_empty() {
-            self.aggregate(verdict.fold, out);
-        }
-    }
-
-    /// Tells children to stop, to go on, or to send.
-    fn command(&mut self, cancel: &BTreeSet<NodeId>, orders: &BTreeMap<NodeId, Order>, out: &mut Actions) {
-        for &child in cancel {
-            self.state.children.change(child, |known| known.busy = false);
-            let known = &self.state.children[&child];
-            if let Some(Some(grant)) = self.state.grants.get_mut(&child) {
-                grant.offered = false;
-            }
-            if let Some(uplink) = self.uplink.as_mut().filter(|uplink| uplink.is_led_by_policy) {
-                uplink.forget(child);
-            }
-            // Control messages may overtake models and be overtaken: say which work is meant.
-            let head = Head { version: known.holds, ..Head::default() };
-            out.send(child, Message::control(CANCEL, head));
-        }
-        for (&child, &order) in orders {
-            let known = &self.state.children[&child];
-            let head = Head {
-                version: known.holds,
-                detail: Task { part: 0, era: known.era }.into(),
-                ..Head::default()
-            };
-            let kind = if order == Order::GoOn { GO_ON } else { SEND };
-            out.send(child, Message::control(kind, head));
+            self.tell(cx, event.into(), out);
         }
     }
 
@@ -431,12 +272,6 @@ impl Server {
     }
 }
 
-fn newcomer(config: &ServerConfig, child: NodeId) -> Child {
-    let (alive, era) = (!config.absent.contains(&child), Era::new(config.life, 0));
-    let said = (config.life == 0).then_some((era, 0));
-    Child { alive, busy: false, clock: 0, said, holds: Version(0), era }
-}
-
 impl Node for Server {
     crate::released_node_methods!();
 
@@ -444,11 +279,12 @@ impl Node for Server {
         if self.state.finished {
             return;
         }
-        if let Some(algorithm) = &mut self.algorithm {
-            algorithm.now = cx.now;
-        }
+        self.algorithm.now = cx.now;
         match event {
             Event::Start => {
+                out.0.extend(
+                    self.unreadable.take().map(|error| Action::Warn(Warning::StateLost(error.to_string()))),
+                );
                 self.count_workers(cx, out);
                 self.state.inbox.push_back(Input::Event(PolicyEvent::Start));
                 self.pump(cx, out);
@@ -473,7 +309,7 @@ impl Node for Server {
             Event::Stop(reason) => self.finish((&reason).into(), out),
             Event::Reconnected(_) => {}
         }
-        if self.behaviour.has(Legacy::AdoptionsAreVersions) {
+        if self.config.behaviour.has(Legacy::AdoptionsAreVersions) {
             self.state.time.follow(cx.now, self.children_wait(), out);
         }
     }
@@ -486,12 +322,14 @@ impl Node for Server {
         prefetch(self.policy.as_ref());
     }
 
-    fn save(&self) -> NodeState {
-        let (policy, uplink) = (self.policy.save(), self.uplink.as_ref().map(Uplink::save));
-        let mut state =
-            ServerState { policy, uplink, algorithm: self.saved_algorithm(), ..self.state.clone() };
-        if let Some(rule) = self.config.rule.as_server_rule() {
-            rule.store(&mut state.opt);
+    fn state(&self, purpose: Purpose) -> NodeState {
+        let uplink = self.uplink.as_ref().map(Uplink::save);
+        let mut state = ServerState { uplink, algorithm: self.saved_algorithm(), ..self.state.clone() };
+        if purpose == Purpose::Checkpoint {
+            state.policy = StoredState(self.policy.save_bytes());
+            if let Some(rule) = self.config.rule.as_server_rule() {
+                rule.store(&mut state.opt);
+            }
         }
         NodeState::Server(Box::new(state))
     }

@@ -5,26 +5,9 @@ use crate::node::uplink::{self, Below, Uplink};
 use crate::node::{Actions, Cx};
 use crate::policy::PolicyEvent;
 use hcddl_domain::behaviour::Legacy;
-use hcddl_domain::{Message, Params, Version};
+use hcddl_domain::{Message, Params, Task, Version};
 
 impl Server {
-    /// Sets whether a push is based on the oldest work in it, instead of the model that was adopted last.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn with_base_of_oldest_work(mut self, is_oldest: bool) -> Self {
-        if let Some(uplink) = &mut self.uplink {
-            uplink.is_based_on_oldest_work = is_oldest;
-        }
-        self
-    }
-
-    /// Sets whether the steps that the parent assigns apply to this server's clients.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn with_parent_steps(self, passes_steps: bool) -> Self {
-        Self { passes_steps, ..self }
-    }
-
     pub(super) fn children_wait(&self) -> bool {
         self.uplink.as_ref().is_some_and(Uplink::children_wait)
     }
@@ -32,7 +15,7 @@ impl Server {
     /// Keeps an event from the policy while the children wait for the parent. The timers that it sets for a round, and the times
     /// that it measures from its replies, then begin when the children get their model.
     pub(super) fn postpones(&mut self, event: PolicyEvent) -> bool {
-        let postpones = self.children_wait() && !self.behaviour.has(Legacy::AdoptionsAreVersions);
+        let postpones = self.children_wait() && !self.config.behaviour.has(Legacy::AdoptionsAreVersions);
         self.state.postponed = postpones.then_some(event);
         postpones
     }
@@ -40,15 +23,16 @@ impl Server {
     pub(super) fn heard_parent(&mut self, cx: &Cx, message: Message, out: &mut Actions) {
         let was_postponing = self.state.postponed.is_some();
         if message.kind == crate::node::kinds::ASSIGN {
-            if self.passes_steps {
+            if self.config.passes_steps {
                 self.state.parent_steps = message.head.steps;
+                self.state.parent_part = Task::from(message.head.detail).part;
             }
-            if let Some(algorithm) = &mut self.algorithm {
+            if let Some(algorithm) = self.algorithm.reporting() {
                 algorithm.state.arriving = message.clone().open().2;
             }
         }
         self.tell_uplink(cx, uplink::Input::Heard(message), out);
-        if was_postponing || self.algorithm.is_some() {
+        if was_postponing || self.algorithm.config.keeps_reports {
             self.pump(cx, out);
         }
     }
@@ -77,10 +61,7 @@ impl Server {
                 match self.state.postponed.take() {
                     None => {}
                     Some(PolicyEvent::Folded) => self.tell_commit(cx, out),
-                    Some(event) => {
-                        let verdict = self.ask(cx, event);
-                        self.obey(cx, verdict, out);
-                    }
+                    Some(event) => self.tell(cx, event.into(), out),
                 }
                 self.tell_uplink(cx, uplink::Input::Adopted, out);
             }
@@ -93,7 +74,7 @@ impl Server {
         state.model = model;
         state.parent_models += 1;
         self.policy.count_parent_models(state.parent_models);
-        if self.behaviour.has(Legacy::AdoptionsAreVersions) {
+        if self.config.behaviour.has(Legacy::AdoptionsAreVersions) {
             // A whole period, so that no fragment of the model misses its turn.
             let turns = self.config.method.as_ref().map_or(1, |method| method.period(state.model.len()));
             state.version = Version(state.version.0 + turns);

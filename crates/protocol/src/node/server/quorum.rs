@@ -6,7 +6,7 @@ use super::Server;
 use super::state::Input;
 use crate::node::end::End;
 use crate::node::{Action, Actions, Cx, Metric, Pause};
-use crate::policy::{PolicyEvent, TimerRequest, Why};
+use crate::policy::{Children, PolicyEvent, TimerRequest, Why};
 use hcddl_domain::{Head, Kind, Message, NodeId, Span, Time, Token, UpdateId};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -53,6 +53,11 @@ enum Withheld {
 }
 
 impl Attendance {
+    pub(super) fn of(children: &Children) -> Self {
+        let lost = children.iter().filter(|(_, child)| !child.alive).map(|(id, _)| *id);
+        Self { lost: lost.collect(), ..Self::default() }
+    }
+
     fn workers(&self, quorum: &Quorum, child: NodeId) -> u64 {
         quorum.clusters.get(&child).map_or(1, |all| *self.reported.get(&child).unwrap_or(all).min(all))
     }
@@ -75,21 +80,8 @@ fn report(quorum: &Quorum, connected: u64, in_round: u64, out: &mut Actions) {
 }
 
 impl Server {
-    /// The same server with a quorum, and the state that its policy has before the start.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn with_quorum(mut self, quorum: Option<(Quorum, String)>) -> Self {
-        if quorum.is_some() && self.state.attendance.is_none() {
-            let lost = self.config.children.iter().filter(|child| !self.state.children[*child].alive);
-            self.state.attendance =
-                Some(Box::new(Attendance { lost: lost.copied().collect(), ..Attendance::default() }));
-        }
-        self.quorum = quorum.map(Box::new);
-        self
-    }
-
     fn attendance(&mut self) -> Option<(&Quorum, &mut Attendance)> {
-        Some((&self.quorum.as_ref()?.0, self.state.attendance.as_mut()?))
+        Some((self.config.quorum.as_ref()?, self.state.attendance.as_mut()?))
     }
 
     pub(super) fn note_presence(&mut self, cx: &Cx, node: NodeId, is_there: bool, out: &mut Actions) {
@@ -143,8 +135,7 @@ impl Server {
 
     /// Aggregates what the policy has chosen, if the quorum allows it.
     pub(super) fn aggregate(&mut self, chosen: Vec<(UpdateId, f32)>, out: &mut Actions) {
-        let (Some((quorum, _)), Some(attendance)) = (self.quorum.as_deref(), &mut self.state.attendance)
-        else {
+        let (Some(quorum), Some(attendance)) = (&self.config.quorum, &mut self.state.attendance) else {
             return self.start_fold(chosen, out);
         };
         let children = self.config.children.len();
@@ -196,9 +187,7 @@ impl Server {
                 out.push(Action::Dropped { from, why: Why::Late });
             }
         }
-        let (Some((_, unstarted)), Some(attendance)) = (self.quorum.as_deref(), &state.attendance) else {
-            return;
-        };
+        let Some(attendance) = &state.attendance else { return };
         let slowest = state.children.slowest_clock();
         state.returning = None;
         for &child in &self.config.children {
@@ -210,10 +199,10 @@ impl Server {
             });
             self.uplink.iter_mut().for_each(|uplink| uplink.forget(child));
         }
-        let learned = self.policy.save();
+        let learned = self.policy.save_bytes();
         self.policy
-            .load(unstarted)
-            .and_then(|()| self.policy.recall(&learned))
+            .load_bytes(&self.unstarted)
+            .and_then(|()| self.policy.recall_bytes(&learned))
             .expect("states that this policy saved");
         state.time.request(cx.now, TimerRequest::Clear, out);
         state.inbox.push_back(Input::Event(PolicyEvent::Start));

@@ -20,9 +20,8 @@ pub(super) struct Screened {
 
 impl Server {
     pub(super) fn has_rule(&self) -> bool {
-        self.algorithm
-            .as_ref()
-            .is_some_and(|it| it.config.abilities.rule || self.config.rule.as_server_rule().is_some())
+        self.algorithm.config.keeps_reports
+            && (self.algorithm.config.abilities.rule || self.config.rule.as_server_rule().is_some())
     }
 
     pub(super) fn apply_rule(
@@ -34,9 +33,7 @@ impl Server {
         let served = std::mem::replace(&mut folded.served, self.state.beside.clone());
         let (mut updates, inputs) = self.admitted(screened, served, &folded.strange);
         folded.opt = std::mem::take(&mut self.state.opt);
-        let Some(config) = self.algorithm.as_ref().map(|algorithm| &algorithm.config) else {
-            return Ok(folded);
-        };
+        let config = &self.algorithm.config;
         if let Some(rule) = self.config.rule.as_server_rule().filter(|_| !inputs.is_empty()) {
             let places =
                 updates.iter().filter_map(|one| self.state.children.place(one.update.child)).collect();
@@ -50,11 +47,9 @@ impl Server {
         if updates.is_empty() || folded.model.values().is_none() {
             return Ok(folded);
         }
-        let layout = Arc::clone(&config.layout);
-        let model = layout.split(&self.state.model);
-        if let Some(next) = self.in_context(cx, |policy, context| policy.rule(&model, &updates, context)) {
-            folded.model = layout.join(&next?, &folded.model)?;
-        }
+        let model = config.layout.split(&self.state.model);
+        let next = self.policy.rule(&model, &updates, &self.algorithm.context(&self.state.view(cx)))?;
+        folded.model = config.layout.join(&next, &folded.model)?;
         Ok(folded)
     }
 
@@ -65,7 +60,7 @@ impl Server {
         served: Vec<Params>,
         strange: &[(usize, Strange)],
     ) -> (Vec<RuleUpdate>, Vec<FoldInput>) {
-        let Some(algorithm) = &mut self.algorithm else { return Default::default() };
+        let algorithm = &mut self.algorithm;
         let vectors = self.config.method.as_ref().map_or(0, |method| method.vectors().up);
         let mut served = served.into_iter();
         let joined =

@@ -1,11 +1,12 @@
 //! Everything a server knows.
 
+use super::ServerSettings;
 use super::inbox::Inbox;
 use super::time::PolicyTime;
 use crate::node::uplink::UplinkState;
 use crate::node::work::OptState;
 use crate::node::{Contribution, Cx, Jobs};
-use crate::policy::{Assignment, Children, PolicyEvent, ServerView, UpdateMeta};
+use crate::policy::{Assignment, Child, Children, PolicyEvent, ServerView, StoredState, UpdateMeta};
 use hcddl_domain::{ByNode, ByUpdate, Data, Era, Head, JobId, NodeId, Params, Time, Version};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -40,7 +41,7 @@ pub struct ServerState {
     /// Filled in when it is saved: a running server has its uplink beside.
     pub(super) uplink: Option<UplinkState>,
     /// Filled in when it is saved, as the policy keeps its own.
-    pub(super) policy: String,
+    pub(super) policy: StoredState,
     #[serde(default)]
     pub(super) attendance: Option<Box<super::quorum::Attendance>>,
     /// Models that it has adopted.
@@ -58,12 +59,56 @@ pub struct ServerState {
     /// The steps that the parent has assigned, for clients to which the policy assigns none.
     #[serde(default)]
     pub(super) parent_steps: u64,
+    /// Likewise [`Assignment::part`].
+    #[serde(default)]
+    pub(super) parent_part: u64,
     /// Filled in when it is saved, as the uplink is.
     #[serde(default)]
     pub(super) algorithm: Option<Box<super::algorithm::AlgorithmState>>,
 }
 
+fn newcomer(config: &ServerSettings, child: NodeId) -> Child {
+    let (alive, era) = (!config.absent.contains(&child), Era::new(config.life, 0));
+    let said = (config.life == 0).then_some((era, 0));
+    Child { alive, busy: false, clock: 0, said, holds: Version(0), era }
+}
+
 impl ServerState {
+    pub(super) fn new(config: &ServerSettings, init: &Params) -> Self {
+        Self {
+            model: init.clone(),
+            version: Version(0),
+            commits: 0,
+            opt: OptState::default(),
+            beside: vec![init.zeros(); config.method.as_ref().map_or(0, |m| m.vectors().served)],
+            children: config.children.iter().map(|id| (*id, newcomer(config, *id))).collect(),
+            grants: config.children.iter().map(|id| (*id, None)).collect(),
+            pending: ByUpdate::default(),
+            held: ByUpdate::default(),
+            inbox: Inbox::default(),
+            folding: None,
+            decoding: BTreeMap::new(),
+            encoded: None,
+            encoding: None,
+            asked: BTreeMap::new(),
+            contributors: Vec::new(),
+            next_update: 0,
+            jobs: Jobs::default(),
+            finished: false,
+            time: PolicyTime::default(),
+            uplink: None,
+            policy: StoredState::default(),
+            attendance: None,
+            parent_models: 0,
+            postponed: None,
+            is_encoding_outdated: false,
+            returning: None,
+            parent_steps: 0,
+            parent_part: 0,
+            algorithm: None,
+        }
+    }
+
     #[inline]
     pub(super) fn view(&self, cx: &Cx) -> ServerView<'_> {
         ServerView {
@@ -114,9 +159,9 @@ impl ServerState {
         self.model.clone()
     }
 
-    /// The saved state of its policy.
+    /// The saved state of its policy, if that is text.
     pub fn policy_state(&self) -> &str {
-        &self.policy
+        str::from_utf8(&self.policy.0).unwrap_or_default()
     }
 }
 

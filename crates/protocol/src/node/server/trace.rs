@@ -2,11 +2,10 @@
 
 use super::Server;
 use crate::node::Cx;
-use crate::policy::algorithm::Event;
-use crate::policy::{PolicyEvent, TimerRequest, Verdict};
+use crate::policy::algorithm::{Decision, Event};
+use crate::policy::{PolicyEvent, TimerRequest};
 use hcddl_domain::NodeId;
 use serde_json::Value;
-use std::sync::Arc;
 use tracing::field::{DisplayValue, display};
 
 /// A field that is left out if it is empty.
@@ -16,20 +15,13 @@ fn list<T: Into<Value>>(items: impl IntoIterator<Item = T>) -> Option<DisplayVal
 }
 
 impl Server {
-    /// With the names of all nodes, the server traces its policy.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn with_names(self, names: Option<Arc<[String]>>) -> Self {
-        Self { names, ..self }
-    }
-
     /// What the policy logs itself is in the node's span too.
     #[cold]
-    pub(super) fn ask_traced(&mut self, cx: &Cx, event: Event, names: &[String]) -> Verdict {
+    pub(super) fn decide_traced(&mut self, cx: &Cx, event: Event, names: &[String]) -> Decision {
         // A faulty policy may name any client or update.
         let name = |node: &NodeId| names.get(node.index()).map_or("unknown", String::as_str);
         let _span = tracing::error_span!(target: "hcddl::policy", "node", name = %name(&cx.me)).entered();
-        let verdict = self.ask_untraced(cx, event);
+        let decision = self.decide(cx, event);
         let view = self.state.view(cx);
         let sender = |id| view.pending.get(id).map_or("unknown", |update| name(&update.from));
         let (kind, child, staleness) = match &event {
@@ -43,7 +35,7 @@ impl Server {
                 ("update", Some(sender(id)), view.pending.get(id).map(|own| view.staleness(own)))
             }
         };
-        let requests = self.algorithm.as_ref().map(|algorithm| &algorithm.requests);
+        let verdict = &decision.verdict;
         let steps = || verdict.replies.values().map(|job| job.steps);
         tracing::debug!(
             target: "hcddl::policy",
@@ -59,12 +51,12 @@ impl Server {
             reply = list(verdict.replies.keys().map(name)),
             steps = list(steps()).filter(|_| steps().any(|steps| steps > 0)),
             cancel = list(verdict.cancel.iter().map(name)),
-            collect = list(requests.iter().flat_map(|own| &own.collect).map(name)),
-            push = requests.and_then(|own| own.push.as_ref()).map(|_| true),
+            collect = list(decision.collect.iter().map(name)),
+            push = decision.push.as_ref().map(|_| true),
             timer_s = if let Some(TimerRequest::After(span)) = verdict.timer { Some(span.seconds()) } else { None },
             timer_cleared = (verdict.timer == Some(TimerRequest::Clear)).then_some(true),
             "verdict"
         );
-        verdict
+        decision
     }
 }

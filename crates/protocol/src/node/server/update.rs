@@ -48,10 +48,7 @@ impl Server {
         } else if message.kind == UPDATE {
             let (head, tensor, beside) = message.open();
             if self.state.children[&from].era != Progress::from(head.detail).era
-                || self
-                    .algorithm
-                    .as_ref()
-                    .is_some_and(|algorithm| algorithm.has_forgotten(from, head.version))
+                || self.algorithm.has_forgotten(from, head.version)
             {
                 // It answers a model from before the child, or this server, was lost. The policy has been told that
                 // this work is not coming and may have given the child other work since: to fold it would leave the
@@ -90,8 +87,7 @@ impl Server {
         let expected = self.config.method.as_ref().map_or(0, |method| method.vectors().up);
         // A void update has nothing to say beside it either.
         let strange = (tensor.len() != fragment).then_some(tensor.len());
-        let has_values =
-            self.algorithm.as_ref().is_some_and(|algorithm| algorithm.config.partners.contains(&from));
+        let has_values = self.algorithm.config.partners.contains(&from);
         let strange = strange.or_else(|| match has_values {
             true => decode(&beside).is_none().then(|| beside.iter().map(Params::len).sum()),
             false => beside
@@ -115,7 +111,7 @@ impl Server {
             head.base = self.state.version;
         }
         head.samples = head.samples.min(SAMPLES_MAX);
-        let arrived = (!self.behaviour.has(Legacy::AdoptionsAreVersions)).then_some(cx.now);
+        let arrived = (!self.config.behaviour.has(Legacy::AdoptionsAreVersions)).then_some(cx.now);
         self.state.inbox.push_back(Input::Update { from, head, tensor, beside, arrived });
         self.pump(cx, out);
     }
@@ -144,7 +140,7 @@ impl Server {
         let Head { steps, samples, loss, .. } = *head;
         let meta = UpdateMeta { from, base, current, steps, samples, loss, arrived };
         state.pending.push(id, meta);
-        if let Some(algorithm) = &mut self.algorithm {
+        if let Some(algorithm) = self.algorithm.reporting() {
             algorithm.receive((id, from), head, arrived, &tensor, &mut beside);
         }
         // Most roots need neither, and among many children each look at a grant misses the cache.
@@ -190,7 +186,7 @@ impl Server {
     pub(super) fn drop_update(&mut self, id: UpdateId, why: Why, out: &mut Actions) {
         let meta = self.state.pending.remove(&id).expect("a policy drops pending updates only");
         self.state.held.remove(&id);
-        if let Some(algorithm) = &mut self.algorithm {
+        if let Some(algorithm) = self.algorithm.reporting() {
             algorithm.state.reports.remove(&id);
         }
         out.push(Action::Dropped { from: meta.from, why });
@@ -231,7 +227,7 @@ impl Server {
             inputs.push(FoldInput { tensor, weight, samples, counts, snapshot, steps: meta.steps, beside });
             if has_rule {
                 screened.push(Screened { id, meta, weight, counts });
-            } else if let Some(algorithm) = &mut self.algorithm {
+            } else if let Some(algorithm) = self.algorithm.reporting() {
                 algorithm.state.reports.remove(&id);
             }
         }
@@ -318,7 +314,7 @@ impl Server {
             self.finish(End::Rounds, out);
             return;
         }
-        if !(self.has_barrier && self.postpones(PolicyEvent::Folded)) {
+        if !(self.config.has_barrier && self.postpones(PolicyEvent::Folded)) {
             self.tell_commit(cx, out);
         }
         self.tell_uplink(cx, uplink::Input::Settled, out);
@@ -370,9 +366,10 @@ impl Server {
     fn head(&self, child: NodeId, assignment: Assignment) -> Head {
         let version = self.state.version;
         let root = self.uplink.as_ref().map_or(version, Uplink::root_version);
-        let detail = Task { part: assignment.part, era: self.state.children[&child].era }.into();
-        let steps =
-            if assignment == Assignment::default() { self.state.parent_steps } else { assignment.steps };
+        let inherited = Assignment { steps: self.state.parent_steps, part: self.state.parent_part };
+        let Assignment { steps, part } =
+            if assignment == Assignment::default() { inherited } else { assignment };
+        let detail = Task { part, era: self.state.children[&child].era }.into();
         Head { version, root, steps, loss: f32::NAN, detail, ..Head::default() }
     }
 
@@ -402,7 +399,7 @@ impl Server {
         let down = self.config.method.as_ref().map_or(0, |method| method.vectors().down);
         let beside = self.state.beside.iter().take(down).cloned();
         let mut message = Message::with(ASSIGN, self.head(child, assignment), "model", data).and(beside);
-        if let Some(algorithm) = &mut self.algorithm {
+        if let Some(algorithm) = self.algorithm.reporting() {
             message = message.and(algorithm.send(child, self.state.version, &self.state.model));
         }
         out.send(child, message);

@@ -2,7 +2,8 @@
 
 use super::{
     Actions, Activations, BACK, Cx, Data, Detail, Event, Half, HalfMade, HalfStep, Head, JobId, Jobs, LAYERS,
-    Message, Node, NodeId, NodeState, OUTPUTS, Outcome, RETURN, SLOPE, SplitState, TURN, Version, Work,
+    Message, Node, NodeId, NodeState, OUTPUTS, Outcome, Purpose, RETURN, SLOPE, SplitState, TURN, Version,
+    Work,
 };
 use serde::{Deserialize, Serialize};
 
@@ -155,7 +156,7 @@ impl Node for Client {
         }
     }
 
-    fn save(&self) -> NodeState {
+    fn state(&self, _: Purpose) -> NodeState {
         NodeState::Split(Box::new(SplitState::Client(self.state.clone())))
     }
 }

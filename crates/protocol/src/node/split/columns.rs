@@ -3,8 +3,8 @@
 
 use super::{
     Action, Actions, Activations, Commit, Contribution, Cx, Data, Detail, End, Event, Half, HalfMade,
-    HalfStep, Head, JobId, Jobs, LAYERS, Message, Node, NodeId, NodeState, OUTPUTS, Outcome, Params, SLOPE,
-    ServerConfig, SplitState, Strange, TURN, Version, Work, joined,
+    HalfStep, Head, JobId, Jobs, LAYERS, Message, Node, NodeId, NodeState, OUTPUTS, Outcome, Params, Purpose,
+    SLOPE, ServerConfig, SplitState, Strange, TURN, Version, Work, joined,
 };
 use crate::node::work::{Fold, FoldInput};
 use crate::policy::fold::Sum;
@@ -251,7 +251,7 @@ impl Node for Columns {
         }
     }
 
-    fn save(&self) -> NodeState {
+    fn state(&self, _: Purpose) -> NodeState {
         NodeState::Split(Box::new(SplitState::Columns(self.state.clone())))
     }
 }

@@ -31,7 +31,9 @@ mod together;
 mod turns;
 
 use super::work::{HalfMade, HalfStep};
-use super::{Action, Actions, Commit, Contribution, Cx, End, Event, Jobs, Node, NodeState, Outcome, Work};
+use super::{
+    Action, Actions, Commit, Contribution, Cx, End, Event, Jobs, Node, NodeState, Outcome, Purpose, Work,
+};
 use crate::policy::fold::Counting;
 use hcddl_domain::work::{Activations, Half};
 use hcddl_domain::{Data, Detail, Head, JobId, Kind, Message, NodeId, Params, Strange, Version};

@@ -2,8 +2,8 @@
 
 use super::{
     Action, Actions, Activations, Commit, Contribution, Cx, Data, End, Event, Half, HalfMade, HalfStep, Head,
-    JobId, Jobs, LAYERS, Message, Node, NodeId, NodeState, OUTPUTS, Outcome, Params, SLOPE, ServerConfig,
-    SplitState, Strange, TURN, Version, Work, joined,
+    JobId, Jobs, LAYERS, Message, Node, NodeId, NodeState, OUTPUTS, Outcome, Params, Purpose, SLOPE,
+    ServerConfig, SplitState, Strange, TURN, Version, Work, joined,
 };
 use crate::node::work::{Fold, FoldInput};
 use crate::policy::fold::FoldRule;
@@ -241,7 +241,7 @@ impl Node for Together {
         }
     }
 
-    fn save(&self) -> NodeState {
+    fn state(&self, _: Purpose) -> NodeState {
         NodeState::Split(Box::new(SplitState::Together(self.state.clone())))
     }
 }

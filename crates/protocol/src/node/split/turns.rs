@@ -2,8 +2,8 @@
 
 use super::{
     Action, Actions, Activations, BACK, Commit, Contribution, Cx, Data, End, Event, Half, HalfMade, HalfStep,
-    Head, JobId, Jobs, LAYERS, Message, Node, NodeId, NodeState, OUTPUTS, Outcome, Params, RETURN, SLOPE,
-    ServerConfig, SplitState, Strange, TURN, Version, Work, joined,
+    Head, JobId, Jobs, LAYERS, Message, Node, NodeId, NodeState, OUTPUTS, Outcome, Params, Purpose, RETURN,
+    SLOPE, ServerConfig, SplitState, Strange, TURN, Version, Work, joined,
 };
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
@@ -206,7 +206,7 @@ impl Node for Server {
         }
     }
 
-    fn save(&self) -> NodeState {
+    fn state(&self, _: Purpose) -> NodeState {
         NodeState::Split(Box::new(SplitState::Server(self.state.clone())))
     }
 }

@@ -20,7 +20,7 @@ impl Uplink {
             Push::Every(k) => self.state.commits.count >= k,
             Push::OnRequest => self.state.requested,
         };
-        if due && !self.is_led_by_policy || self.state.wanted.is_some() {
+        if due && !self.config.is_led_by_policy || self.state.wanted.is_some() {
             self.push_and_wait(below, out);
         }
         self.merge(below, out);
@@ -78,7 +78,10 @@ impl Uplink {
         let commits = &state.commits;
         let head = Head {
             version: state.parent_version,
-            base: commits.origin.filter(|_| self.is_based_on_oldest_work).unwrap_or(state.parent_version),
+            base: commits
+                .origin
+                .filter(|_| self.config.is_based_on_oldest_work)
+                .unwrap_or(state.parent_version),
             root: state.root_version,
             samples: commits.pushed_samples(),
             // Not 0, which would make it void, where all jobs were skipped.
@@ -259,7 +262,7 @@ impl Uplink {
         state.root_version = head.root;
         state.era = Progress::from(head.detail).era;
         state.milestone = milestone;
-        state.requested = self.config.plan.push == Push::OnRequest && !self.is_led_by_policy;
+        state.requested = self.config.plan.push == Push::OnRequest && !self.config.is_led_by_policy;
         // Answers are counted when they come and settled here: one that was replaced on its way is an answer as well.
         state.unanswered = state.unanswered.saturating_sub(std::mem::take(&mut state.answers));
         Answer::Adopt { model, waiting: state.holdback.open() }

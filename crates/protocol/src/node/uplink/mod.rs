@@ -15,7 +15,10 @@ mod state;
 mod tests;
 mod unpushed;
 
-pub use plan::{BuildPush, Push, UplinkConfig, UplinkPlan, push_table};
+pub use super::released::UplinkConfig;
+#[doc(hidden)]
+pub use plan::UplinkSettings;
+pub use plan::{BuildPush, Push, UplinkPlan, push_table};
 pub use state::UplinkState;
 
 use super::kinds::{ASSIGN, COLLECT, PULL, READY};
@@ -31,15 +34,9 @@ use unpushed::Aggregate;
 
 /// A server's way to its parent.
 pub(super) struct Uplink {
-    config: UplinkConfig,
+    config: UplinkSettings,
     /// Whether the aggregates themselves are sent on.
     forwards: bool,
-    /// Whether the sample counts of updates are sizes of datasets, which do not add up over commits.
-    pub reported_sizes: bool,
-    /// Whether a push is based on the oldest work in it, instead of the model that was adopted last.
-    pub is_based_on_oldest_work: bool,
-    /// Whether it pushes only when it is asked to.
-    pub is_led_by_policy: bool,
     state: UplinkState,
 }
 
@@ -104,16 +101,14 @@ pub(super) enum Answer {
 
 impl Uplink {
     /// A new uplink, of a server whose children send such updates, or one that continues.
-    pub fn new(config: UplinkConfig, update: UpdateKind, init: &Params, state: Option<UplinkState>) -> Self {
+    pub fn new(
+        config: UplinkSettings,
+        update: UpdateKind,
+        init: &Params,
+        state: Option<UplinkState>,
+    ) -> Self {
         let forwards = config.forwards(update);
-        Self {
-            config,
-            forwards,
-            reported_sizes: false,
-            is_based_on_oldest_work: false,
-            is_led_by_policy: false,
-            state: state.unwrap_or_else(|| UplinkState::new(init)),
-        }
+        Self { config, forwards, state: state.unwrap_or_else(|| UplinkState::new(init)) }
     }
 
     /// Everything it knows.
@@ -174,7 +169,7 @@ impl Uplink {
             Input::Heard(message) if message.kind == ASSIGN => return self.heard(message, &mut below, out),
             // A push that is on its way answers the request, and a policy that decides its pushes keeps doing so.
             Input::Heard(message)
-                if message.kind == COLLECT && self.state.unanswered == 0 && !self.is_led_by_policy =>
+                if message.kind == COLLECT && self.state.unanswered == 0 && !self.config.is_led_by_policy =>
             {
                 let push = Input::Push { beside: Default::default(), after_commit: below.is_folding };
                 return self.on(push, below, out);
@@ -190,7 +185,7 @@ impl Uplink {
             Input::Committed { contributions, steps, origin, aggregate } => {
                 self.state.commits.steps = self.state.commits.steps.saturating_add(steps);
                 self.state.commits.note(contributions, origin, aggregate, self.config.sums);
-                if self.reported_sizes {
+                if self.config.has_reported_sizes {
                     self.state.commits.note_reported(contributions);
                 }
                 self.committed(&mut below, out);

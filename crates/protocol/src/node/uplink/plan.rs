@@ -85,26 +85,25 @@ pub fn push_table() -> Table<BuildPush> {
     ])
 }
 
-/// What an uplink is told once.
+/// The fields that the released [`super::UplinkConfig`] also has are documented there.
 #[derive(Clone)]
-pub struct UplinkConfig {
-    /// The parent.
+pub struct UplinkSettings {
     pub parent: NodeId,
-    /// When and what to push, and how to adopt.
     pub plan: UplinkPlan,
-    /// How aggregates of several commits are combined before they are forwarded.
     pub combine: Arc<dyn FoldRule>,
-    /// Whether these aggregates are sums: one of many updates must not count as many times once more.
     pub sums: bool,
-    /// Whether the server has an optimiser of its own.
     pub own_model: bool,
-    /// Codec of what it pushes: index into the plan's codecs.
     pub codec_up: Option<u16>,
-    /// Codec of the parent's models.
     pub codec_down: Option<u16>,
+    /// Whether the sample counts of updates are sizes of datasets, which do not add up over commits.
+    pub has_reported_sizes: bool,
+    /// Whether a push is based on the oldest work in it, instead of the model that was adopted last.
+    pub is_based_on_oldest_work: bool,
+    /// Whether it pushes only when the policy asks it to.
+    pub is_led_by_policy: bool,
 }
 
-impl UplinkConfig {
+impl UplinkSettings {
     /// Whether the aggregates themselves are sent on.
     ///
     /// Not for deltas of a server with a model of its own: its optimiser has made something else of them.

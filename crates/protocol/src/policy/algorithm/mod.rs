@@ -3,6 +3,7 @@
 //! A policy declares these in [`Policy::abilities`](super::Policy::abilities). `examples/custom_algorithm.rs` uses all three.
 
 mod client;
+mod detect;
 mod update;
 mod values;
 mod weights;
@@ -10,6 +11,8 @@ mod weights;
 pub use client::{Client, ClientJob, Training};
 #[doc(hidden)]
 pub use client::{Site, run_client, work_share};
+#[doc(hidden)]
+pub use detect::has_rule;
 pub(crate) use update::Report;
 pub use update::{RuleUpdate, Update};
 pub use values::{Value, Values};
@@ -21,7 +24,9 @@ use hcddl_domain::{ByNode, NodeId, UpdateId};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-/// What a policy does beyond [`Policy::on`](super::Policy::on). Start from `default()`, and set the fields that apply.
+/// What a run prepares for its policy. Start from `default()`, and set the fields that apply.
+///
+/// A verdict that needs something that is not set here ends the run with an error that names the field.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Abilities {
@@ -49,6 +54,12 @@ pub enum Event {
     Server(PolicyEvent),
     /// A local server has adopted a model from its parent.
     Parent,
+}
+
+impl From<PolicyEvent> for Event {
+    fn from(event: PolicyEvent) -> Self {
+        Self::Server(event)
+    }
 }
 
 /// A verdict and what goes with it. Make one with `verdict.into()`.
@@ -121,6 +132,9 @@ pub enum AlgorithmError {
     /// The learner has ended the job, for example because it was cancelled. Pass this error on.
     #[error("the job has ended")]
     JobEnded,
+    /// The answer of a policy that does not implement [`Policy::rule`](super::Policy::rule).
+    #[error("the policy declares a rule, but has none")]
+    NoRule,
     /// The algorithm's own reason.
     #[error("{0}")]
     Other(String),

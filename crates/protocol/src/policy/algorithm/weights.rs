@@ -93,7 +93,7 @@ pub struct Tensor {
 }
 
 /// The tensors of a run's model.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub struct Layout {
     tensors: Vec<Tensor>,
     /// The places in the vector that nodes exchange.

@@ -5,7 +5,7 @@ use hcddl_domain::{Message, NodeId, Token};
 use hcddl_plan::factory::Delivery;
 use hcddl_plan::plan::Plan;
 use hcddl_protocol::node::reliable::Reliable;
-use hcddl_protocol::node::{Action, Actions, Cx, Event, Node, NodeState, Reason};
+use hcddl_protocol::node::{Action, Actions, Cx, Event, Node, NodeState, Purpose, Reason};
 use hcddl_runtime::run::RunError;
 use hcddl_runtime::run::carrier::{Direct, Runner};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -59,7 +59,7 @@ impl Node for Mailbox {
         out.push(Action::Finish((&PAUSE).into()));
     }
 
-    fn save(&self) -> NodeState {
+    fn state(&self, _: Purpose) -> NodeState {
         NodeState::Custom(Vec::new())
     }
 }
@@ -110,7 +110,7 @@ impl Runner for Mailboxes<'_> {
         self.nodes.remove(id).await;
     }
 
-    async fn save(&mut self, id: NodeId) -> Result<Option<NodeState>, RunError> {
-        self.nodes.save(id).await
+    async fn state(&mut self, id: NodeId, purpose: Purpose) -> Result<Option<NodeState>, RunError> {
+        self.nodes.state(id, purpose).await
     }
 }

@@ -24,7 +24,7 @@ pub(super) fn policy(cx: &Resolver<'_>, server: &Server<'_>) -> Declaration {
     let streams = method.is_some_and(|method| method.streams());
     let sends_gradients =
         method.is_some_and(|method| method.extra(1) != Extra::default() && !method.personal());
-    let Algorithm { abilities, has_client } = Algorithm::of(&server.composition).unwrap_or_default();
+    let Algorithm { abilities, has_client, .. } = server.algorithm.unwrap_or_default();
     // A policy that pushes is written for every tier of a tree.
     let spans_tiers = has_client && abilities.decides_pushes;
     Declaration::new(cx, &server.keys.path("policy"), &server.tier.policy.name)

@@ -9,8 +9,9 @@ use hcddl_domain::behaviour::Legacy;
 use hcddl_domain::error::UserError;
 use hcddl_domain::{Choice, Pick};
 use hcddl_protocol::node::work::UpdateKind;
+use hcddl_protocol::policy::algorithm::has_rule;
 use hcddl_protocol::policy::fold::{ClientPrivacy, FoldRule};
-use hcddl_protocol::policy::{Composition, Local};
+use hcddl_protocol::policy::{Composition, Local, Policy};
 use hcddl_protocol::topology::Topology;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -63,15 +64,38 @@ fn refuses_sync(cx: &Resolver<'_>) -> bool {
     component.is_ok_and(|(table, choice)| host.lacks_gradients(table, &choice))
 }
 
+/// What the run prepares for a policy. Warns of a rule that it would not apply.
+fn algorithm(
+    cx: &mut Resolver<'_>,
+    composition: &Composition,
+    pick: &Pick<dyn Policy>,
+    path: &str,
+) -> Result<Option<Algorithm>, UserError> {
+    let has_rule = match composition.policy.has_rule() {
+        Some(known) => known,
+        None => has_rule(cx.build(pick, path)?.0.policy.as_mut()),
+    };
+    let algorithm = Algorithm::of(composition, has_rule);
+    if let Some(own) = algorithm.filter(|own| has_rule && !own.abilities.rule) {
+        let cause = match own.is_declared {
+            true => "its `abilities` turn it off; set their field `rule`",
+            false => "its clients send gradients; give its `Composition` the update `Delta`",
+        };
+        cx.warnings.push(format!("`{path}`: the policy's method `rule` has no effect, because {cause}"));
+    }
+    Ok(algorithm)
+}
+
 impl Written {
     pub(super) fn read(cx: &mut Resolver<'_>, keys: &[String]) -> Result<Self, UserError> {
         let file = cx.file;
         let named = find(file, keys, "policy", |t| t.policy.as_ref());
         let default = Pick::text(if named.is_none() && refuses_sync(cx) { "fedavg" } else { "sync" });
         let (policy, path) = named.unwrap_or((&default, format!("tiers.{}.policy", keys[0])));
+        let pick = policy;
         let (mut composition, policy) =
             cx.build(policy, &path).map_err(|error| explain_missing_python(policy, error))?;
-        let algorithm = Algorithm::of(&composition);
+        let algorithm = algorithm(cx, &composition, pick, &path)?;
         if algorithm.is_some_and(|algorithm| algorithm.abilities.rule) {
             // It is never run, but its server then counts each update by its sender's dataset.
             composition.fold = Choice::named("weighted");
@@ -91,7 +115,7 @@ impl Written {
                 if !composition.policy.choose_by(selector) {
                     let name = &policy.name;
                     drawn_by_samples = false;
-                    let why = match composition.policy.abilities() {
+                    let why = match algorithm {
                         Some(_) => format!("`{name}` chooses its clients itself"),
                         None => format!("all clients participate under this `{name}`"),
                     };
@@ -306,7 +330,11 @@ impl Written {
     ) -> Result<(), UserError> {
         let Local { method, asks, .. } = &self.composition.local;
         let (path, policy) = (self.path("policy"), &self.policy.name);
-        if !below.servers.is_empty() && !below.workers && self.composition.policy.assigns() {
+        if !below.servers.is_empty()
+            && !below.workers
+            && self.algorithm.is_none()
+            && self.composition.policy.assigns()
+        {
             let text = format!(
                 "`{path}`: `{policy}` sets the amount of local training, which has no effect on local servers"
             );
@@ -344,7 +372,7 @@ impl Written {
     }
 }
 
-fn explain_missing_python(policy: &Pick<dyn hcddl_protocol::policy::Policy>, error: UserError) -> UserError {
+fn explain_missing_python(policy: &Pick<dyn Policy>, error: UserError) -> UserError {
     const IN_PYTHON: &str =
         "aso_fed async_hfl ca2fl fadas fedac fedat fedcompass ifca mifa mtgc pisces port safa";
     match policy.choice() {

@@ -344,7 +344,7 @@ fn a_restart_keeps_what_the_selector_has_learned() {
     talk.start();
     let NodeState::Server(saved) = talk.node().save() else { panic!("a server saves a server") };
     let fresh = chooses(1);
-    let again = Server::restarted(fresh.config, fresh.policy, &Params::new(vec![0.0]), *saved);
+    let again = Server::restart(fresh.config, fresh.policy, &Params::new(vec![0.0]), *saved);
     let mut again = Transcript::of(Box::new(again), TREE, "root");
     again.start();
     assert_snapshot!([talk.text(), again.text()].concat(), @r"
@@ -363,7 +363,7 @@ fn a_restart_keeps_model_and_version_and_begins_another_era() {
     talk.start().hears("a", update(0, 1, &[1.0])).ends(1);
     let NodeState::Server(saved) = talk.node().save() else { panic!("a server saves a server") };
     let fresh = server(r#""async""#, [1, 2], |config| config.life = 1);
-    let again = Server::restarted(fresh.config, fresh.policy, &Params::new(vec![0.0]), *saved);
+    let again = Server::restart(fresh.config, fresh.policy, &Params::new(vec![0.0]), *saved);
     let mut talk = Transcript::of(Box::new(again), TREE, "root");
     talk.start().hears("b", update(0, 1, &[2.0]));
     assert_snapshot!(talk.text(), @r"

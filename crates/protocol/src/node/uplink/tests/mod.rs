@@ -56,7 +56,7 @@ fn dense(value: f32) -> Data {
 impl Talk {
     fn new(config: UplinkConfig, update: UpdateKind) -> Self {
         let model = Params::new(vec![0.0]);
-        let uplink = Uplink::new(config, update, &model, None);
+        let uplink = Uplink::new(config.into(), update, &model, None);
         let (jobs, running, text) = (Jobs::default(), BTreeMap::new(), String::new());
         Self { uplink, model, version: 0, is_folding: false, jobs, running, text }
     }

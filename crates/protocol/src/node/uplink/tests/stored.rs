@@ -14,7 +14,7 @@ fn it_is_stored_as_before_and_goes_on() {
         let stored = serde_json::to_value(talk.uplink.save()).unwrap();
         let read = serde_json::from_value(stored.clone()).unwrap();
         assert_eq!(read, talk.uplink.save());
-        talk.uplink = Uplink::new(config.clone(), UpdateKind::Delta, &talk.model, Some(read));
+        talk.uplink = Uplink::new(config.clone().into(), UpdateKind::Delta, &talk.model, Some(read));
         forms.push(stored);
     };
     look(&mut talk);
