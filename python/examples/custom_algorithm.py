@@ -8,14 +8,14 @@ import hcddl
 @hcddl.policy
 class BufferedScaffold(hcddl.Buffered):
     size = 2
-    control: Any = None
+    control: Any = 0
 
     def job(self, child: int) -> hcddl.Job:
-        return hcddl.Job() if self.control is None else hcddl.Job(c=self.control)
+        return hcddl.Job(c=self.control)
 
     def client(self, job: hcddl.ClientJob) -> tuple[hcddl.Weights, dict[str, Any]]:
         before = job.state.get("c", 0)
-        shift = job.extra.get("c", 0 * job.model) - before
+        shift = job.extra["c"] - before
         trained = job.train(shift=shift)
         job.state["c"] = (job.model - trained) / (job.steps * job.lr) - shift
         return trained, {"dc": job.state["c"] - before}
@@ -24,7 +24,7 @@ class BufferedScaffold(hcddl.Buffered):
         clients = len(self.server.children)
         for update in updates:
             model += update.delta / clients
-            self.control = (self.control or 0) + update.extra["dc"] / clients
+            self.control += update.extra["dc"] / clients
         return model
 
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
+from . import _hcddl
 from ._extend import Policy
 from ._hcddl import Event, Job, Server, Update, Verdict
 
@@ -29,10 +30,11 @@ class _Schedule(Policy):
     def after_restart(self, state: str) -> None:
         self.load(state)
 
-    def _sample(self, server: Server, count: int) -> list[int]:
-        free, stream = server.free(), server.stream("clients", self._draws)
-        self._draws += 1
-        return [free.pop(stream.below(len(free))) for _ in range(min(count, len(free)))]
+    def _sample(self, server: Server, count: int | None) -> list[int]:
+        if count is None:
+            return server.free()
+        clients, self._draws = _hcddl.sample_clients(server, count, self._draws)
+        return clients
 
 
 class Buffered(_Schedule):
@@ -54,14 +56,11 @@ class Buffered(_Schedule):
 
     def on(self, event: Event, server: Server) -> Verdict | None:
         if self.size is None:
-            self.size = min(max(len(server.children) // 2, 1), 10)
-        pending = server.pending
-        if pending and len(pending) >= self.size:
-            return Verdict(fold={update.id: self.weight(update) for update in pending})
-        idle = server.free()
-        if self.concurrency is not None:
-            idle = self._sample(server, self.concurrency - sum(child.busy for child in server.children))
-        return Verdict(reply={child: self.job(child) for child in idle})
+            self.size = _hcddl.default_buffer_size(server)
+        step, count = _hcddl.buffered_step(server, self.size, self.concurrency)
+        if step == "aggregate":
+            return Verdict(fold={update.id: self.weight(update) for update in server.pending})
+        return Verdict(reply={child: self.job(child) for child in self._sample(server, count)})
 
 
 class Rounds(_Schedule):
@@ -82,11 +81,10 @@ class Rounds(_Schedule):
 
     def cohort(self, server: Server) -> Iterable[int]:
         """The clients of the next round, from `server.free()`."""
-        return server.free() if self.clients is None else self._sample(server, self.clients)
+        return self._sample(server, self.clients)
 
     def on(self, event: Event, server: Server) -> Verdict | None:
-        if server.busy():
-            return None
-        if pending := server.pending:
-            return Verdict(fold={update.id: self.weight(update) for update in pending})
-        return Verdict(reply={child: self.job(child) for child in self.cohort(server)}) if server.free() else None
+        step = _hcddl.rounds_step(server)
+        if step == "aggregate":
+            return Verdict(fold={update.id: self.weight(update) for update in server.pending})
+        return Verdict(reply={child: self.job(child) for child in self.cohort(server)}) if step == "start" else None

@@ -26,6 +26,7 @@ mod partition;
 mod peer;
 mod policy;
 mod rows;
+mod schedule;
 mod selector;
 mod server;
 mod server_rule;
@@ -57,6 +58,8 @@ mod _hcddl {
     use super::flower::{counted, summary_table};
     #[pymodule_export]
     use super::rows::{components, forget, is_built_in, names, register, trained_by};
+    #[pymodule_export]
+    use super::schedule::{buffered_step, default_buffer_size, rounds_step, sample_clients};
     #[pymodule_export]
     use super::server::{Child, Event, Server, current_server};
     #[pymodule_export]

@@ -121,7 +121,7 @@ impl Server {
         result
     }
 
-    fn read<T>(&self, read: impl FnOnce(&ServerView<'_>) -> T) -> PyResult<T> {
+    pub fn read<T>(&self, read: impl FnOnce(&ServerView<'_>) -> T) -> PyResult<T> {
         self.read_all(|lent| read(lent.view))
     }
 

@@ -18,7 +18,7 @@ use hcddl_protocol::peer::BuildPeer;
 use hcddl_protocol::policy::fold::BuildFold;
 use hcddl_protocol::policy::optimizer::BuildOptimizer;
 use hcddl_protocol::policy::select::BuildSelector;
-use hcddl_protocol::policy::{BuildPolicy, Local, LocalMethod};
+use hcddl_protocol::policy::{BuildPolicy, FromOptions, Local, LocalMethod, Policy, register};
 use hcddl_protocol::topology::BuildTopology;
 use std::any::{Any, TypeId};
 use std::sync::Arc;
@@ -176,6 +176,11 @@ pub struct Exported {
 }
 
 impl Registry {
+    /// Adds a policy under a name, such as `registry.policy::<Buffered<Damped>>("damped")`. It replaces one of the same name.
+    pub fn policy<P: Policy + FromOptions + 'static>(&mut self, name: &'static str) {
+        self.policies.add(register::row::<P>(name));
+    }
+
     /// See [`Host::learner_reads_data`].
     #[doc(hidden)]
     #[must_use]

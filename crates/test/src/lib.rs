@@ -56,8 +56,8 @@ pub mod policy {
         Choice, NoOptions, NodeId, OptionError, Row, Span, Tables, Time, UpdateId, Version, options,
     };
     pub use hcddl_protocol::policy::{
-        Assignment, BuildPolicy, Claims, Composition, Local, Policy, PolicyEvent, ServerView, TimerRequest,
-        UpdateMeta, Verdict, Why, algorithm,
+        Assignment, BuildPolicy, Claims, Composition, FromOptions, Local, Policy, PolicyEvent, ServerView,
+        TimerRequest, UnreadableState, UpdateMeta, Verdict, Why, algorithm, prelude,
     };
     pub use serde_json::Error as StateError;
 }

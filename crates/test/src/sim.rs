@@ -1,7 +1,8 @@
 //! The builder of a test.
 
-use crate::policy::{Choice, Claims, Composition, Local, NoOptions, Policy, Row, UpdateKind, options};
+use crate::policy::{NoOptions, Policy, Row, options};
 use crate::{Registry, Summary};
+use hcddl_protocol::policy::register::compose;
 use serde_json::json;
 use std::fmt::Display;
 use std::io::Write;
@@ -114,9 +115,9 @@ impl Sim {
         self.append("faults.messages", format_args!("{{loss: {probability}}}"))
     }
 
-    /// Makes `P` the root server's policy. Clients send gradients, and the server applies their mean by SGD.
+    /// Makes `P` the root server's policy, with the defaults of [`Policy::into_composition`].
     ///
-    /// For a policy with options or other defaults, add its [`Row`] with [`Sim::register`].
+    /// To set its options, call [`Registry::policy`] in [`Sim::register`].
     pub fn policy<P: Policy + Default + 'static>(self) -> Self {
         self.with_policy::<P>(OWN_POLICY).set("tiers.global.policy", OWN_POLICY)
     }
@@ -135,15 +136,7 @@ impl Sim {
             options: options::<NoOptions>,
             build: |choice, _| {
                 let NoOptions {} = choice.options()?;
-                Ok(Composition {
-                    policy: Box::new(P::default()),
-                    update: UpdateKind::Gradient,
-                    fold: Choice::named("mean"),
-                    optimizer: Choice::named("sgd"),
-                    local: Local::default(),
-                    rounds: false,
-                    claims: Claims::default(),
-                })
+                Ok(compose(P::default(), P::default()))
             },
         });
         self

@@ -44,6 +44,8 @@ pub mod observed;
 pub mod optimizer;
 mod q_fedavg;
 mod ranking;
+#[doc(hidden)]
+pub mod register;
 mod rennala;
 mod ringmaster;
 mod roll;
@@ -64,10 +66,28 @@ pub use children::{Child, Children};
 #[doc(hidden)]
 pub use invalid::InvalidDecision;
 pub use local::{Local, LocalMethod};
+#[doc(inline)]
+pub use register::FromOptions;
 pub(crate) use state::StoredState;
 #[doc(inline)]
 pub use state::UnreadableState;
 pub use verdict::{Assignment, Order, TimerRequest, Verdict, Why};
+
+/// All that a policy is usually written with: `use hcddl::policy::prelude::*`.
+pub mod prelude {
+    #[doc(no_inline)]
+    pub use super::algorithm::{
+        Abilities, AlgorithmError, Buffered, ClientJob, Context, Decision, Event, Job, Rounds, Rule,
+        RuleUpdate, Training, Update, Values, ValuesExt, Weights, average, weighted_average,
+    };
+    #[doc(no_inline)]
+    pub use super::{Composition, Local, Policy, PolicyEvent, TimerRequest, Verdict, Why, serde_state};
+    #[doc(no_inline)]
+    pub use hcddl_domain::{NodeId, OptionError, Span, work::UpdateKind};
+
+    /// By default, the result of a rule or a client side.
+    pub type Result<T, E = AlgorithmError> = std::result::Result<T, E>;
+}
 
 use algorithm::{Abilities, AlgorithmError, Context, Decision, Event, RuleUpdate, Weights};
 use hcddl_domain::work::UpdateKind;
@@ -121,6 +141,13 @@ pub trait Policy: Send {
     ) -> Result<Weights, AlgorithmError> {
         let _ = (model, updates, server);
         Err(AlgorithmError::NoRule)
+    }
+    /// What it goes with when it is registered by its type. With a rule or a client side, deltas replace gradients.
+    fn into_composition(self) -> Composition
+    where
+        Self: Sized + 'static,
+    {
+        Composition::of(self)
     }
     /// Whether it implements [`Policy::rule`], if that is known without calling it.
     #[doc(hidden)]

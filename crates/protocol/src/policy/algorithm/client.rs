@@ -44,7 +44,35 @@ impl<C: Client> LocalMethod for Method<C> {
     }
 }
 
+struct Function<F>(F);
+
+impl<F> std::fmt::Debug for Function<F> {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str(std::any::type_name::<F>())
+    }
+}
+
+impl<F: Fn(&mut ClientJob<'_>) -> Result<Weights, AlgorithmError> + Send + Sync> Client for Function<F> {
+    fn run(&self, job: &mut ClientJob<'_>) -> Result<Weights, AlgorithmError> {
+        let model = (self.0)(job)?;
+        match job.personal {
+            Some(_) => {
+                Err(AlgorithmError::Other("a personal model needs a `Client` with `is_personal`".to_owned()))
+            }
+            None => Ok(model),
+        }
+    }
+}
+
 impl Local {
+    /// With this function as [`Client::run`].
+    #[must_use]
+    pub fn from_fn(
+        run: impl Fn(&mut ClientJob<'_>) -> Result<Weights, AlgorithmError> + Send + Sync + 'static,
+    ) -> Self {
+        Self::of_client(Function(run))
+    }
+
     /// With this client side.
     #[must_use]
     pub fn of_client(client: impl Client + 'static) -> Self {
@@ -68,6 +96,20 @@ pub struct Training {
     pub shift: Option<Weights>,
     /// A factor on the learning rate.
     pub lr_scale: Option<f32>,
+}
+
+impl Training {
+    /// Sets [`Training::shift`].
+    #[must_use]
+    pub fn with_shift(self, shift: &Weights) -> Self {
+        Self { shift: Some(shift.clone()), ..self }
+    }
+
+    /// Sets [`Training::prox`].
+    #[must_use]
+    pub fn with_prox(self, prox: f32) -> Self {
+        Self { prox, ..self }
+    }
 }
 
 /// The mean loss of a model, if it can be had without gradients.

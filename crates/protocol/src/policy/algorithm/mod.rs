@@ -1,25 +1,31 @@
 //! What a [`Policy`](super::Policy) needs to be a whole algorithm: a rule, a client side, and values that travel beside the model.
 //!
-//! A policy declares these in [`Policy::abilities`](super::Policy::abilities). `examples/custom_algorithm.rs` uses all three.
+//! Start at [`Rule`]. `examples/custom_algorithm.rs` uses all three.
 
+mod arithmetic;
 mod client;
 mod detect;
+mod rule;
+#[doc(hidden)]
+pub mod schedule;
 mod update;
 mod values;
 mod weights;
 
+pub use arithmetic::{IntoWeights, average, weighted_average};
 pub use client::{Client, ClientJob, Training};
 #[doc(hidden)]
 pub use client::{Site, run_client, work_share};
 #[doc(hidden)]
 pub use detect::has_rule;
+pub use rule::{Buffered, Rounds, Rule};
 pub(crate) use update::Report;
 pub use update::{RuleUpdate, Update};
-pub use values::{Value, Values};
+pub use values::{Value, Values, ValuesExt};
 pub(crate) use values::{decode, encode};
 pub use weights::{Layout, Tensor, Weights};
 
-use super::{PolicyEvent, ServerView, Verdict};
+use super::{Assignment, PolicyEvent, ServerView, Verdict};
 use hcddl_domain::{ByNode, NodeId, UpdateId};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -82,6 +88,52 @@ impl From<Verdict> for Decision {
     }
 }
 
+impl Decision {
+    /// Aggregates these pending updates, with these weights.
+    #[must_use]
+    pub fn aggregate(updates: impl IntoIterator<Item = (UpdateId, f32)>) -> Self {
+        Verdict { fold: updates.into_iter().collect(), ..Verdict::nothing() }.into()
+    }
+
+    /// Also gives the model to these clients, each with its job.
+    #[must_use]
+    pub fn assign(mut self, jobs: impl IntoIterator<Item = (NodeId, Job)>) -> Self {
+        for (child, Job { steps, extra }) in jobs {
+            self.verdict.replies.insert(child, Assignment { steps, part: 0 });
+            if !extra.is_empty() {
+                self.extra.insert(child, extra);
+            }
+        }
+        self
+    }
+}
+
+/// What a client gets with the model. By default it trains as the scenario says, and gets no values.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct Job {
+    steps: u64,
+    extra: Values,
+}
+
+impl Job {
+    /// A job of so many gradient steps.
+    ///
+    /// # Panics
+    /// If that is 0.
+    #[must_use]
+    pub fn steps(steps: u64) -> Self {
+        assert!(steps > 0, "a job needs at least 1 step");
+        Self { steps, ..Self::default() }
+    }
+
+    /// Adds a value, which the client finds in [`ClientJob::extra`], or a local server in [`Context::extra`].
+    #[must_use]
+    pub fn with(mut self, name: &str, value: impl Into<Value>) -> Self {
+        self.extra.set(name, value);
+        self
+    }
+}
+
 /// What an algorithm may know of its server.
 #[derive(Clone, Copy, Debug)]
 #[non_exhaustive]
@@ -107,6 +159,17 @@ pub struct Context<'a> {
 }
 
 impl Context<'_> {
+    /// The number of the server's clients, including those that are lost.
+    #[must_use]
+    pub fn clients(&self) -> usize {
+        self.view.children.count()
+    }
+
+    /// The updates that are neither aggregated nor dropped, in order of arrival.
+    pub fn pending(&self) -> impl Iterator<Item = Update> {
+        self.view.pending.keys().filter_map(|id| self.update(*id))
+    }
+
     /// A pending update.
     #[must_use]
     pub fn update(&self, id: UpdateId) -> Option<Update> {
@@ -135,6 +198,22 @@ pub enum AlgorithmError {
     /// The answer of a policy that does not implement [`Policy::rule`](super::Policy::rule).
     #[error("the policy declares a rule, but has none")]
     NoRule,
+    /// See [`weighted_average`].
+    #[error("cannot average {items} items whose weights add up to {total}")]
+    Average {
+        /// Their number.
+        items: usize,
+        /// The sum of their weights.
+        total: f64,
+    },
+    /// See [`ValuesExt`].
+    #[error("there is no value `{name}` of that type; the values are {present:?}")]
+    MissingValue {
+        /// The name that was asked for.
+        name: String,
+        /// The names of all values.
+        present: Vec<String>,
+    },
     /// The algorithm's own reason.
     #[error("{0}")]
     Other(String),

@@ -93,6 +93,14 @@ pub struct RuleUpdate {
     pub(crate) layout: Arc<Layout>,
 }
 
+impl std::ops::Deref for RuleUpdate {
+    type Target = Update;
+
+    fn deref(&self) -> &Update {
+        &self.update
+    }
+}
+
 impl RuleUpdate {
     /// The model that the server sent for it.
     ///

@@ -2,7 +2,7 @@
 //!
 //! The first vector holds a description in JSON, four bytes to a float. The second holds all weights and arrays.
 
-use super::Weights;
+use super::{AlgorithmError, Weights};
 use hcddl_domain::Params;
 use serde_json::{Value as Json, json};
 use std::collections::BTreeMap;
@@ -12,7 +12,7 @@ use thin_vec::{ThinVec, thin_vec};
 pub type Values = BTreeMap<String, Value>;
 
 /// One of [`Values`].
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
 #[non_exhaustive]
 pub enum Value {
     /// Python's `None`.
@@ -70,7 +70,12 @@ impl Value {
             // Its bits, so that it is exact and its size does not depend on it.
             Self::Number(value) => json!({"f": format!("{:016x}", value.to_bits())}),
             Self::Text(text) => json!(text),
-            Self::Weights(Weights { values, statistics }) => {
+            // Python, too, has a number in the place of weights without a shape.
+            Self::Weights(Weights { constant: Some(0.0), .. }) => json!(0),
+            Self::Weights(Weights { constant: Some(value), .. }) => {
+                Self::from(*value).describe(&mut Vec::new())
+            }
+            Self::Weights(Weights { values, statistics, .. }) => {
                 data.extend(std::iter::once(values).chain(statistics));
                 json!({"w": [values.len(), statistics.as_ref().map_or(0, Params::len)]})
             }
@@ -84,6 +89,55 @@ impl Value {
                 json!({"m": Json::from_iter(pairs.iter().map(|(key, value)| vec![key.describe(data), value.describe(data)]))})
             }
         }
+    }
+}
+
+macro_rules! value_from {
+    ($($kind:ty => $variant:ident),*) => {
+        $(impl From<$kind> for Value {
+            fn from(value: $kind) -> Self {
+                Self::$variant(value.into())
+            }
+        })*
+    };
+}
+
+value_from!(bool => Bool, i64 => Integer, f32 => Number, f64 => Number, String => Text, &str => Text, Weights => Weights);
+
+/// Reads and writes [`Values`] by type.
+pub trait ValuesExt {
+    /// The weights with this name. A number counts as [constant](Weights::constant) weights.
+    ///
+    /// # Errors
+    /// If there are none. Use `unwrap_or_default()` for a state that starts at zero.
+    fn weights(&self, name: &str) -> Result<Weights, AlgorithmError>;
+    /// The number with this name.
+    ///
+    /// # Errors
+    /// If there is none.
+    fn number(&self, name: &str) -> Result<f64, AlgorithmError>;
+    /// Adds or replaces a value.
+    fn set(&mut self, name: &str, value: impl Into<Value>);
+}
+
+impl ValuesExt for Values {
+    fn weights(&self, name: &str) -> Result<Weights, AlgorithmError> {
+        match self.get(name).and_then(Value::weights) {
+            Some(weights) => Ok(weights.clone()),
+            None => self.number(name).map(|value| Weights::constant(value as f32)),
+        }
+    }
+
+    fn number(&self, name: &str) -> Result<f64, AlgorithmError> {
+        let missing = || AlgorithmError::MissingValue {
+            name: name.to_owned(),
+            present: self.keys().cloned().collect(),
+        };
+        self.get(name).and_then(Value::number).ok_or_else(missing)
+    }
+
+    fn set(&mut self, name: &str, value: impl Into<Value>) {
+        self.insert(name.to_owned(), value.into());
     }
 }
 
@@ -119,7 +173,7 @@ impl Reader<'_> {
             "w" => {
                 let values = self.take(size(&inner[0])?)?;
                 let statistics = Some(self.take(size(&inner[1])?)?).filter(|all| !all.is_empty());
-                Value::Weights(Weights { values, statistics })
+                Value::Weights(Weights { values, statistics, constant: None })
             }
             "a" => {
                 let shape: Vec<usize> = inner[0].as_array()?.iter().map(size).collect::<Option<_>>()?;

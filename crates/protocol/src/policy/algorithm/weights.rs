@@ -2,26 +2,44 @@
 
 use super::AlgorithmError;
 use hcddl_domain::Params;
-use std::ops::{Add, Div, Mul, Range, Sub};
+use serde::{Deserialize, Serialize};
+use std::ops::Range;
 
 /// Learners store each number that a training loop returns as a scalar statistic with this prefix.
 const REPORTED: &str = "payload:";
 
 /// A model, or any vector of its shape.
-#[derive(Clone, Debug, PartialEq)]
+///
+/// Weights add, subtract, multiply and divide with each other and with `f32`, by value, by reference and in place. A clone shares
+/// its values until one of the two changes. The default is a zero that fits every model, so a momentum needs no first value.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Weights {
     pub(super) values: Params,
     pub(super) statistics: Option<Params>,
+    /// Every value, while the weights have no shape.
+    pub(super) constant: Option<f32>,
+}
+
+impl Default for Weights {
+    fn default() -> Self {
+        Self::constant(0.0)
+    }
 }
 
 impl Weights {
+    /// This value everywhere. The weights take their shape from the first others that they are combined with.
+    #[must_use]
+    pub fn constant(value: f32) -> Self {
+        Self { values: Params::absent(0), statistics: None, constant: Some(value) }
+    }
+
     /// The trainable values in the order of their tensors, and the running statistics if they belong to these.
     #[must_use]
     pub fn new(values: Vec<f32>, statistics: Option<Vec<f32>>) -> Self {
-        Self { values: Params::new(values), statistics: statistics.map(Params::new) }
+        Self { values: Params::new(values), statistics: statistics.map(Params::new), constant: None }
     }
 
-    /// The trainable values.
+    /// The trainable values. A [constant](Weights::constant) has none.
     #[must_use]
     pub fn values(&self) -> &[f32] {
         self.values.values().unwrap_or_default()
@@ -31,50 +49,6 @@ impl Weights {
     #[must_use]
     pub fn statistics(&self) -> Option<&[f32]> {
         self.statistics.as_ref()?.values()
-    }
-
-    /// Applies a function to each value.
-    #[must_use]
-    pub fn map(&self, function: impl Fn(f32) -> f32) -> Self {
-        Self::new(self.values().iter().copied().map(function).collect(), None)
-    }
-
-    /// Applies a function to each pair of values.
-    ///
-    /// # Panics
-    /// If the lengths differ.
-    #[must_use]
-    pub fn zip(&self, other: &Self, function: impl Fn(f32, f32) -> f32) -> Self {
-        assert_eq!(self.values.len(), other.values.len(), "weights of different models");
-        Self::new(self.values().iter().zip(other.values()).map(|(a, b)| function(*a, *b)).collect(), None)
-    }
-}
-
-impl Add for &Weights {
-    type Output = Weights;
-    fn add(self, other: Self) -> Weights {
-        self.zip(other, |a, b| a + b)
-    }
-}
-
-impl Sub for &Weights {
-    type Output = Weights;
-    fn sub(self, other: Self) -> Weights {
-        self.zip(other, |a, b| a - b)
-    }
-}
-
-impl Mul<f32> for &Weights {
-    type Output = Weights;
-    fn mul(self, factor: f32) -> Weights {
-        self.map(|value| value * factor)
-    }
-}
-
-impl Div<f32> for &Weights {
-    type Output = Weights;
-    fn div(self, divisor: f32) -> Weights {
-        self.map(|value| value / divisor)
     }
 }
 
@@ -144,7 +118,7 @@ impl Layout {
     #[must_use]
     pub fn split(&self, flat: &Params) -> Weights {
         let Some(all) = flat.values().filter(|_| !self.statistics.is_empty()) else {
-            return Weights { values: flat.clone(), statistics: None };
+            return Weights { values: flat.clone(), statistics: None, constant: None };
         };
         let gather =
             |ranges: &[Range<usize>]| Vec::from_iter(ranges.iter().map(|range| &all[range.clone()])).concat();
@@ -153,6 +127,10 @@ impl Layout {
 
     /// The reverse of `split`. Weights without statistics get those of `fallback`.
     pub(crate) fn join(&self, weights: &Weights, fallback: &Params) -> Result<Params, AlgorithmError> {
+        if let Some(value) = weights.constant {
+            let len = self.trainable.iter().map(Range::len).sum();
+            return self.join(&Weights::new(vec![value; len], None), fallback);
+        }
         if self.statistics.is_empty() && weights.values.len() == self.len {
             return Ok(weights.values.clone());
         }
