@@ -1,6 +1,7 @@
 //! What the crates do together, as one program: it is linked once, and its tests share the processor. `README.md` says what
 //! each file holds the program to; `cargo test --test all faults` runs one of them.
 
+mod algorithms;
 mod answers;
 mod app;
 mod attacks;

@@ -50,6 +50,7 @@ fn the_package_passes_its_tests_from_a_to_m() {
 #[ignore = "needs Python: run scripts/python.sh"]
 fn the_package_passes_its_tests_from_n_to_z() {
     build("--example=custom_algorithm");
+    build("--example=twins");
     test_package(&["--ignore-glob=*/test_[a-m]*.py", "python/tests"]);
 }
 

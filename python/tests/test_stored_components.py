@@ -11,6 +11,9 @@ from pathlib import Path
 
 import pytest
 
+import hcddl
+from hcddl import _policy_state
+
 RELEASES = Path(__file__).parents[2] / "tests/compat/releases"
 
 
@@ -65,3 +68,22 @@ def test_a_deployment_of_the_readmes_class_replays_and_resumes(tmp_path):
     assert summary(project / "run")["commits"] == summary(project / "resumed")["commits"]
     # The replay computes the policy's state from the start, so it matches only if the stored state was read whole.
     succeeds(project, "replay", "run")
+
+
+def test_weights_are_stored_as_bytes_and_only_for_a_checkpoint():
+    class Remembers(hcddl.Buffered):
+        def rule(self, model, updates):
+            self.model = model
+            stored.append((model.vector.tobytes(), _policy_state.save(self)))
+            return updates[0].model
+
+    class NeverSaved(hcddl.Buffered):
+        def save(self):
+            raise AssertionError("the state was encoded")
+
+    stored = []
+    for policy in (Remembers, NeverSaved):
+        hcddl.simulate({"topology": "flat(2)", "model": "softmax", "training": {"rounds": 3}}, policy=policy)
+    weights, state = stored[-1]
+    assert weights in state
+    assert len(state) < 1.2 * len(weights)

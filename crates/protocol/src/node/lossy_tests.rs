@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::node::kinds::{ASSIGN, UPDATE};
+use crate::node::{Effect, Effects};
 use hcddl_domain::{Params, Progress, Seeds};
 use std::sync::Mutex;
 

@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::node::bond::{Bond, Change};
+use crate::node::{Effect, Effects};
 use hcddl_domain::{Seeds, Time, Version};
 use proptest::prelude::*;
 use std::collections::VecDeque;
@@ -77,7 +78,7 @@ fn resends_until_acknowledged_and_starts_anew_after_a_loss() {
     let again = step(&mut a, Event::Timer(*token));
     let twice = Effect::SetTimer { token: *token, after: after.times(2) };
     let send = Effect::Send { to: NodeId(1), message: message.clone() };
-    assert_eq!(again, [count("resends"), send, twice]);
+    assert_eq!(again, [crate::node::released::effect(count("resends"), NodeId(0)).unwrap(), send, twice]);
     assert_eq!(step(&mut a, Event::Down(NodeId(1))), [Effect::ClearTimer(*token)]);
     assert_eq!(step(&mut a, Event::Timer(Token(7))), [], "nothing is sent to one that is lost");
     assert_eq!(step(&mut a, Event::Up(NodeId(1))), []);

@@ -6,9 +6,14 @@ mod local;
 use super::*;
 use crate::node::kinds::{PULL, UPDATE};
 use crate::node::transcript::{Names, Transcript, coded};
+use crate::node::uplink::UplinkConfig;
+use crate::node::work::UpdateKind;
 use crate::policy::fold;
 use hcddl_domain::{Choice, Data, Progress, Span};
+use hcddl_domain::{Era, Head, Message};
 use insta::assert_snapshot;
+use std::collections::BTreeSet;
+use std::sync::Arc;
 
 /// A root with two children.
 const TREE: Names = &["root", "a", "b"];
