@@ -4,42 +4,101 @@
 //! simulator, which computes real gradients and models time, or deploys it on real hosts. Both use the same
 //! parameter servers, workers and peers: state machines that do no I/O ([`node::Node`]).
 //!
-//! Most users need only the `hcddl` command or the Python package; see the README. Use this crate to run
-//! simulations from Rust or to write your own components.
+//! This page writes an aggregation policy, tests it, simulates it and deploys it. Your crate needs `hcddl`, and `serde`
+//! with the feature `derive`.
 //!
-//! # Run a simulation
+//! # Write a policy
 //!
-//! [`app`] has the commands as typed calls, with run directories, progress and cancellation. For a run in memory,
-//! [`simulate()`] takes a scenario file, and [`simulate_text`] takes its text:
+//! Most algorithms are a [`Rule`](policy::algorithm::Rule), which computes a server's next model from its clients' updates.
+//! This one averages their changes, and adds momentum. Checkpoints store the struct, and default weights are zero.
 //!
 //! ```
-//! # fn main() -> Result<(), hcddl::SimulateError> {
-//! use hcddl::measure::outcome::{Silent, SimOptions};
+//! use hcddl::policy::prelude::*;
 //!
-//! let scenario = "
-//! topology: {name: tree, fanout: [2, 2]}   # a global server, two local ones, two workers below each
+//! #[derive(Default, serde::Serialize, serde::Deserialize)]
+//! struct Damped {
+//!     momentum: Weights,
+//! }
+//!
+//! impl Rule for Damped {
+//!     fn next(&mut self, model: &Weights, updates: &[RuleUpdate], _: &Context) -> Result<Weights> {
+//!         let step = average(updates.iter().map(RuleUpdate::delta))?;
+//!         self.momentum = 0.5 * (&self.momentum + step);
+//!         Ok(model + &self.momentum)
+//!     }
+//! }
+//! ```
+//!
+//! A schedule decides when the rule runs. [`Buffered<Damped>`](policy::algorithm::Buffered) runs it after every few arrivals, as
+//! FedBuff does, and [`Rounds<Damped>`](policy::algorithm::Rounds) when all clients have answered, as FedAvg does. Both are a
+//! [`Policy`](policy::Policy), which you can also implement yourself: it gets one event at a time, and answers with a
+//! [`Decision`](policy::algorithm::Decision). It never waits or sends, so the same code runs simulated and deployed.
+//!
+//! # Test it
+//!
+//! [`Laws`](test::Laws) runs the policy as a root and as a local server, under many message orders, crashes and restarts. It
+//! fails if the policy hangs, loses an update, or decides differently after a checkpoint.
+//!
+//! ```
+//! # use hcddl::policy::prelude::*;
+//! # #[derive(Default, serde::Serialize, serde::Deserialize)] struct Damped(Weights);
+//! # impl Rule for Damped { fn next(&mut self, w: &Weights, u: &[RuleUpdate], _: &Context) -> Result<Weights> {
+//! #     self.0 = 0.5 * (&self.0 + average(u.iter().map(RuleUpdate::delta))?); Ok(w + &self.0) } }
+//! hcddl::test::Laws::of::<Buffered<Damped>>().schedules(10).check()?;
+//! # Ok::<(), hcddl::test::Error>(())
+//! ```
+//!
+//! # Simulate it
+//!
+//! Register the policy under a name, and use that name in a scenario. [`Sim`](test::Sim) trains the real model in memory under a
+//! virtual clock, so the same seeds give the same weights.
+//!
+//! ```
+//! # use hcddl::policy::prelude::*;
+//! # #[derive(Default, serde::Serialize, serde::Deserialize)] struct Damped(Weights);
+//! # impl Rule for Damped { fn next(&mut self, w: &Weights, u: &[RuleUpdate], _: &Context) -> Result<Weights> {
+//! #     self.0 = 0.5 * (&self.0 + average(u.iter().map(RuleUpdate::delta))?); Ok(w + &self.0) } }
+//! let sim = hcddl::test::Sim::yaml("
+//! topology: {name: tree, fanout: [2, 2]}   # a global server, two local ones, and two workers below each
 //! model: softmax
 //! training: {rounds: 20, local: {epochs: 1}}
-//! tiers: {global: {policy: fedavg}, local: {policy: fedasync}}
-//! ";
-//! let registry = hcddl::Registry::default();
-//! let run = hcddl::simulate_text(scenario, &[], &registry, &SimOptions::default(), &mut Silent)?;
-//! assert_eq!(run.summary.commits, 20);
-//! assert!(run.summary.accuracy > Some(0.85));
+//! tiers: {global: {policy: damped(2)}, local: {policy: fedavg}}
+//! ")
+//! .register(|registry| registry.policy::<Buffered<Damped>>("damped"))
+//! .latency("wan", "uniform(20ms, 80ms)");
 //!
-//! // The same scenario and seeds give the same event order and bit-identical weights.
-//! let again = hcddl::simulate_text(scenario, &[], &registry, &SimOptions::default(), &mut Silent)?;
-//! assert_eq!(again.summary.trace_digest, run.summary.trace_digest);
-//! assert_eq!(again.summary.weight_digest, run.summary.weight_digest);
-//! # Ok(())
-//! # }
+//! let run = sim.run()?;
+//! assert!(run.summary.accuracy > Some(0.8));
+//! assert_eq!(sim.run()?.weights, run.weights);
+//! # Ok::<(), hcddl::test::Error>(())
 //! ```
 //!
-//! # Add a component
+//! [`app`] has the commands as typed calls, with run directories, progress and cancellation. [`simulate()`] takes an observer.
 //!
-//! Add a [`domain::Row`] with the component's name, options and constructor to a [`Registry`]. Pass the registry to
-//! [`simulate()`], or to `cli::main_with` to get the whole command line with your component in it.
-//! `examples/custom_policy.rs` adds a policy. `examples/candle_model.rs` adds a model.
+//! # Deploy it
+//!
+//! This `main` is the whole `hcddl` command, with your policy in it:
+//!
+//! ```no_run
+//! # use hcddl::policy::prelude::*;
+//! # #[derive(Default, serde::Serialize, serde::Deserialize)] struct Damped(Weights);
+//! # impl Rule for Damped { fn next(&mut self, w: &Weights, u: &[RuleUpdate], _: &Context) -> Result<Weights> {
+//! #     self.0 = 0.5 * (&self.0 + average(u.iter().map(RuleUpdate::delta))?); Ok(w + &self.0) } }
+//! fn main() -> std::process::ExitCode {
+//!     let mut registry = hcddl::Registry::default();
+//!     registry.policy::<Buffered<Damped>>("damped");
+//!     hcddl::cli::main_with(&registry)
+//! }
+//! ```
+//!
+//! ```sh
+//! cargo run --release -- deploy tree.yml --local --out real   # each node is a process of your program
+//! cargo run --release -- replay real                          # computes the same weights from the logs
+//! ```
+//!
+//! With `-i hosts.ini` in the place of `--local`, the program copies itself over SSH to hosts of its own architecture.
+//!
+//! Any other component is a [`domain::Row`] of the [`Registry`]. For example, `examples/candle_model.rs` adds a model.
 //!
 //! # Modules
 //!
