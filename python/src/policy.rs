@@ -171,6 +171,11 @@ impl Policy for InPython {
     }
 
     fn note_refusal(&mut self, problem: &InvalidDecision) {
+        use InvalidDecision::{NamedTwice, NotPending, UnknownClient};
+        // Released programs expect an exception for these, and a failed run for the others.
+        if !matches!(problem, NamedTwice(_) | NotPending(_) | UnknownClient(_)) {
+            return;
+        }
         let doing = || self.last_call.map(|call| self.describe(call)).unwrap_or_default();
         self.failure.call::<()>(doing, |_| Err(PyValueError::new_err(problem.to_string())));
     }
