@@ -3,6 +3,7 @@
 import json
 import os
 import random
+import shutil
 import subprocess
 from pathlib import Path
 from types import SimpleNamespace
@@ -61,8 +62,8 @@ class TwinRounds(Cached, hcddl.Rounds):
     pass
 
 
-def in_rust(folder, *arguments):
-    program = Path(os.environ["HCDDL_BIN"]).parent / "examples/twins"
+def in_rust(folder, *arguments, program=None):
+    program = program or Path(os.environ["HCDDL_BIN"]).parent / "examples/twins"
     done = subprocess.run([program, *arguments], cwd=folder, capture_output=True, text=True, check=False)
     assert done.returncode == 0, done.stderr
     return done.stderr
@@ -132,3 +133,15 @@ def test_a_rust_program_deploys_replays_and_warns(tmp_path):
     (tmp_path / "s.yml").write_text(readme_tree(json.dumps({"global": {"policy": "twin_buffered"}, "local": local})))
     assert "is busy" in in_rust(tmp_path, "deploy", "s.yml", "--local", "--set=training={rounds: 10}", "--out=real")
     in_rust(tmp_path, "replay", "real")
+
+
+def test_results_of_another_build_draw_a_warning(tmp_path):
+    rebuilt = Path(shutil.copy(Path(os.environ["HCDDL_BIN"]).parent / "examples/twins", tmp_path))
+    with rebuilt.open("ab") as file:
+        file.write(b"edited")
+    scenario = {"topology": "flat(2)", "model": "softmax", "training": {"rounds": 2}}
+    for policy in ("twin_buffered(2)", "fedavg"):
+        study = {"scenario": scenario, "axes": {"tiers.global.policy": ["fedasync", policy]}, "seeds": {"repeats": 1}}
+        (tmp_path / "study.yml").write_text(json.dumps(study))
+        said = [in_rust(tmp_path, "study", "study.yml", "--out", policy, program=one) for one in (None, None, rebuilt)]
+        assert ["another build" in text for text in said] == [False, False, policy != "fedavg"]

@@ -19,6 +19,7 @@ pub mod checkpoint;
 pub mod live;
 pub mod order;
 pub mod pace;
+mod program;
 pub mod provenance;
 pub mod recorder;
 pub mod repeat;

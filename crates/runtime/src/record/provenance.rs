@@ -73,6 +73,8 @@ pub fn fingerprints(written: &Written, learner: Option<&dyn Learner>) -> Fingerp
 /// The fingerprint of the user's code, which may change while work is unfinished: it may have had to be mended.
 /// Its words are digests, of which 0.3.0 has only the first. After a semicolon, it names what they do not cover.
 const CODE: &str = "code";
+/// The key of the program, where it has Rust components of its user.
+const PROGRAM: &str = "program";
 
 /// As [`fingerprints`], with the code and the tensors of the host's components.
 #[doc(hidden)]
@@ -96,7 +98,9 @@ pub fn fingerprints_with_code(
 #[doc(hidden)]
 #[must_use]
 pub fn code_fingerprint(written: &Written, registry: &Registry) -> Option<(String, String)> {
-    let host = registry.host.as_ref()?;
+    let Some(host) = &registry.host else {
+        return Some((PROGRAM.to_owned(), super::program::fingerprint(written, registry)?));
+    };
     Some((CODE.to_owned(), host.code_fingerprint(&serde_json::to_string(&written.file).ok()?)?))
 }
 
@@ -219,7 +223,7 @@ impl Provenance {
     /// When one differs.
     pub fn check(&self, file: &str, index: usize, today: &Fingerprints) -> Result<(), UserError> {
         for (key, was) in self.scenarios.get(index).into_iter().flat_map(|inputs| &inputs.fingerprints) {
-            if let Some(is) = today.get(key).filter(|is| *is != was && key != CODE) {
+            if let Some(is) = today.get(key).filter(|is| *is != was && key != CODE && key != PROGRAM) {
                 let was = was.escape_debug();
                 let message = format!(
                     "the contents have changed since the run began: fingerprint {is}, recorded {was}"
@@ -251,7 +255,13 @@ impl Provenance {
     /// Whether both ran with the same defaults and data.
     #[doc(hidden)]
     pub fn agrees_with(&self, other: &Self) -> bool {
-        self.revision == other.revision && self.scenarios == other.scenarios
+        // The machines of a cluster may each have their own build.
+        let inputs = |own: &Self| {
+            let mut all = own.scenarios.clone();
+            all.iter_mut().for_each(|inputs| drop(inputs.fingerprints.remove(PROGRAM)));
+            all
+        };
+        self.revision == other.revision && inputs(self) == inputs(other)
     }
 
     /// Notes that this program runs these scenarios. What was recorded at the start stays.
@@ -288,8 +298,14 @@ impl Provenance {
         today: &Fingerprints,
         is_finished: bool,
     ) -> Result<Option<String>, UserError> {
-        let recorded = self.scenarios.get(index).and_then(|inputs| inputs.fingerprints.get(CODE));
-        let Some((was, is)) = recorded.zip(today.get(CODE)) else { return Ok(None) };
+        let both = |key| self.scenarios.get(index)?.fingerprints.get(key).zip(today.get(key));
+        // A rebuild need not have changed these components, so it is no reason to refuse.
+        if both(PROGRAM).is_some_and(|(was, is)| was != is) {
+            return Ok(Some(format!(
+                "{dir}: another build of your program made these results, and they are kept; if you have changed a Rust component that they use, start again in another directory"
+            )));
+        }
+        let Some((was, is)) = both(CODE) else { return Ok(None) };
         let [(was, _), (is, uncovered)] = [was, is].map(|text| text.split_once("; ").unwrap_or((text, "")));
         if was.split(' ').zip(is.split(' ')).all(|(was, is)| was == is) {
             let uncovered = if was.len() < is.len() {
