@@ -63,6 +63,12 @@ fn is_unknown(line: &str) -> bool {
 #[ignore = "gate: takes many seconds"]
 fn scenario_keys_are_accepted() {
     assert_accepted(recorded("keys.txt").concat().lines(), |line| {
+        // The error for a wrong direction lists the forms of a goal, and calls nothing unknown.
+        if line.ends_with("imize") {
+            let parse = |key: &str| scenario::parse("keys.yml", "topology: flat(2)", &[format!("{key}=own")]);
+            assert!(parse(&format!("{line}_misspelt")).is_err());
+            return Ok(parse(line).map(drop)?);
+        }
         match (is_unknown(line), is_unknown(&format!("{line}_misspelt"))) {
             (true, _) => Err("unknown".into()),
             // A learner's own metric can have any name, so the parser cannot know a misspelling.
