@@ -26,5 +26,5 @@ traces:
     available: {name: diurnal, period: 60s, share: 0.5, spread: 0.5}
 faults:
   messages:
-    - {sender: worker6, loss: {name: gilbert_elliott, good: 20s, bad: 500ms, loss_bad: 0.5}}
+    - {sender: worker2, loss: {name: gilbert_elliott, good: 2s, bad: 500ms, loss_bad: 0.5}}
 evaluation: {every: 20}

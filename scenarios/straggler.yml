@@ -4,6 +4,7 @@
 #   --set tiers.global.policy='ssp(3)'      let the fast ones run at most three steps ahead
 # The last two apply one gradient at a time, most of them stale, and need a lower learning rate to converge:
 #   --set tiers.global.optimizer='sgd(0.1)' --set training.rounds=1000
+# With the backup, the run warns that the straggler's data never enters the model.
 name: straggler
 description: one worker of eight is ten times slower; the server takes the first seven gradients of each round
 topology: flat(8)

@@ -45,6 +45,7 @@ mod registry;
 mod relay;
 mod report;
 mod resume;
+mod review;
 mod robustness;
 mod rules;
 mod scenarios;

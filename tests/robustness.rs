@@ -64,7 +64,7 @@ fn every_policy_that_accepts_median_keeps_learning() {
 
 #[test]
 fn commits_that_may_be_too_small_for_a_median_draw_a_warning() {
-    for policy in ["async", "waves", "deadline", "decoupled_diloco", "k_batch_sync(2)"] {
+    for policy in ["async", "waves", "decoupled_diloco", "k_batch_sync(2)"] {
         let plan = with_faulty_worker(&scenario(&format!("policy: {policy}, aggregator: median"), 1)).plan;
         assert!(plan.warnings.iter().any(|text| text.contains("compares 3 or more")), "{policy}");
     }

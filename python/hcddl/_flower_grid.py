@@ -179,6 +179,8 @@ class VirtualGrid(Grid):
         message_id, expiry_ns = wire.set_id(message, number), self.cluster.after(message.metadata.ttl)
         vars(message.metadata).update(_run_id=self._run.run_id, _src_node_id=SUPERLINK_NODE_ID)
         message = wire.copy_message(message)
+        if wire.is_evaluation(message.metadata):
+            self.rounds.coverage.ask(node, connected=len(self._online))
         self.rounds.sent(message, is_first=not self._exchanges)
         self._exchanges[number] = _Exchange(message.metadata, node, self.rounds.version, wire.is_training(message))
         self._unpulled[message_id] = number
@@ -198,6 +200,8 @@ class VirtualGrid(Grid):
             elif reply := self._exchanges[self._unpulled[message_id]].reply:
                 exchange = self._exchanges.pop(self._unpulled.pop(message_id))
                 arrived[exchange.arrival] = reply
+                if reply.has_content() and wire.is_evaluation(exchange.metadata):
+                    self.rounds.coverage.answer(exchange.node)
                 if reply.has_content() and (exchange.trains or wire.is_training(reply)):
                     self.rounds.contributed(exchange.node, exchange.base_version, reply)
         return [arrived[arrival] for arrival in sorted(arrived)] + unknown

@@ -14,6 +14,7 @@ from flwr.serverapp.strategy import Result
 
 from . import _flower_wire as wire
 from ._flower_cluster import Cluster
+from ._flower_coverage import MISSING_SITES, Coverage
 from ._flower_metrics import Scores, scalars
 
 # Where metrics were measured, in which round, and their values.
@@ -48,7 +49,8 @@ class Rounds:
 
     def __init__(self, cluster: Cluster, scores: Scores) -> None:
         self._cluster, self._scores = cluster, scores
-        self.version = self._streak = 0
+        self.version = self._streak = self._missing = 0
+        self.coverage = Coverage(len(cluster.workers), cluster.plan["min_site_share"])
         self._target = cluster.plan["target"]
         self._columns: set[str] = set()
         self.read_model: Callable[[], ArrayRecord | Parameters | None] = lambda: None
@@ -78,6 +80,7 @@ class Rounds:
             for _ in self._contributors:
                 self._cluster.command("dropped", "not aggregated")
             self._contributors = []
+            self.coverage.close()
             # The version has been evaluated, and whoever follows the run may end it before the next one.
             if self._row.keys() - {"train"}:
                 self._write_row()
@@ -103,6 +106,8 @@ class Rounds:
         for source, number, metrics in latest:
             if self._rounds_seen.get(source) != number:
                 self._rounds_seen[source], self._row[source] = number, scalars(metrics)
+                if source == "evaluate":
+                    self._missing = self.coverage.close()
         # A legacy server evaluates before its clients do.
         awaits_clients = (
             self._cluster.plan["on_validation"] and "evaluate" in self._rounds_seen.keys() - self._row.keys()
@@ -162,10 +167,16 @@ class Rounds:
     def _values(self) -> dict[str, float]:
         row = {f"{source}.{name}": value for source, values in self._row.items() for name, value in values.items()}
         of_clients, of_server = (self._scores.of(self._row.get(source, {})) for source in ("evaluate", "server"))
+        is_named = self._target and self._target["metric"].startswith("evaluate.")
+        clients_decide = is_named or self._cluster.plan["on_validation"] or of_clients.keys() - of_server.keys()
+        if self._missing and "evaluate" in self._row and clients_decide:
+            row[MISSING_SITES] = float(self._missing)
         return row | (of_server | of_clients if self._cluster.plan["on_validation"] else of_clients | of_server)
 
     def _meets_target(self) -> bool | None:
-        """`None` if the current version has no such metric."""
+        """`None` if the current version has no such metric, or only a partial one."""
+        if MISSING_SITES in self._values():
+            return None
         if not self._target or (value := self._values().get(self._target["metric"])) is None:
             return None
         return bool(self._target.get("at_least", -math.inf) <= value <= self._target.get("at_most", math.inf))

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import copy
 
-from flwr.app import Array, ArrayRecord, Message, RecordDict
+from flwr.app import Array, ArrayRecord, Message, Metadata, RecordDict
 from flwr.common.serde import message_to_proto
 
 NUM_EXAMPLES = "num-examples"
@@ -59,6 +59,10 @@ def examples(reply: Message) -> int | None:
         if isinstance(count, (int, float)) and 0 <= count <= 2**40:
             return int(count)
     return None
+
+
+def is_evaluation(metadata: Metadata) -> bool:
+    return bool(metadata.message_type.partition(".")[0] == "evaluate")
 
 
 def is_training(message: Message) -> bool:

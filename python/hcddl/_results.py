@@ -196,6 +196,16 @@ class Run(_Directory):
         return summary
 
     @property
+    def findings(self) -> list[dict[str, str]]:
+        """What the run's review has found, and the warnings about its scenario: each has a `kind`, a `subject` and a `text`."""
+        return list((self.summary.result or {}).get("findings", []))
+
+    @property
+    def participation(self) -> dict[str, Any]:
+        """The staleness, the contributions and the discarded work of the run's `tiers` and `workers`."""
+        return dict((self.summary.result or {}).get("participation", {}))
+
+    @property
     def objective(self) -> str | None:
         """The metric by which the run is judged; `None` before its end, or if it has no scores."""
         return ((self.summary.result or {}).get("objective") or {}).get("metric")

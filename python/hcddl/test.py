@@ -6,7 +6,7 @@ import contextlib
 import copy
 import json
 from collections.abc import Callable, Iterable, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Any
 
 import numpy as np
@@ -65,6 +65,8 @@ class Run:
         evaluations: Every evaluation, with its `version`, `at` and the metrics in `values`.
         nodes: The names of the nodes, by the numbers in `commits`.
         weights: The final trainable weights in flat order; for peers, their mean.
+        findings: As `hcddl.Run.findings`.
+        participation: As `hcddl.Run.participation`.
     """
 
     summary: Summary
@@ -72,6 +74,8 @@ class Run:
     evaluations: list[dict[str, Any]]
     nodes: list[str]
     weights: NDArray[np.float32]
+    findings: list[dict[str, str]] = field(default_factory=list)
+    participation: dict[str, Any] = field(default_factory=dict)
 
 
 @dataclass(frozen=True)
@@ -82,9 +86,10 @@ class Exploration:
         schedules: The schedules that were tried, besides the scenario's own.
         virtual_time_s_max: The longest run in virtual seconds.
         accuracy_min: The lowest final accuracy, if the model has one.
-        staleness_max: The largest staleness of a committed update.
+        staleness_max: The largest staleness of an update that the root committed.
         orders: The orders of arrival that were enumerated besides the schedules.
         arrivals: They are all orders of so many first updates.
+        staleness_max_by_tier: The largest staleness at each tier, by its name.
     """
 
     schedules: int
@@ -93,6 +98,7 @@ class Exploration:
     staleness_max: int
     orders: int = 0
     arrivals: int = 0
+    staleness_max_by_tier: dict[str, int] = field(default_factory=dict, hash=False)
 
 
 def _json(value: Any) -> str:

@@ -56,8 +56,9 @@ fn expecting(sim: Sim, (description, holds): (String, Py<PyAny>)) -> Sim {
 }
 
 fn perform(sim: &Sim, action: Action) -> Result<Results<Vec<f32>>, Error> {
-    let of_run = |Run { summary, commits, evaluations, nodes, weights, .. }| {
-        let run = json!({"summary": summary, "commits": commits, "evaluations": evaluations, "nodes": nodes});
+    let of_run = |Run { summary, commits, evaluations, nodes, weights, findings, participation, .. }| {
+        let run = json!({"summary": summary, "commits": commits, "evaluations": evaluations, "nodes": nodes,
+            "findings": findings, "participation": participation});
         (run.to_string(), weights)
     };
     let result = match action {
@@ -75,7 +76,8 @@ fn perform(sim: &Sim, action: Action) -> Result<Results<Vec<f32>>, Error> {
                 found.accuracy_min,
                 found.staleness_max,
                 found.orders,
-                found.arrivals
+                found.arrivals,
+                found.staleness_max_by_tier
             ])
         }
     };

@@ -55,7 +55,7 @@ pub(super) fn execute(
             repeat.repeat = again.join(" ");
             let mut done = run(&mut recorder)?;
             simulate::finish(&dir, &variant.plan, recorder, &mut repeat, learner.as_ref(), &mut done.0)?;
-            done.0.record.warnings.iter().for_each(|warning| cx.warn(warning));
+            done.0.record.new_warnings().for_each(|warning| cx.warn(warning));
             cx.note("run directory", &dir.path().display().to_string());
             done
         }

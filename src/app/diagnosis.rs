@@ -2,6 +2,7 @@
 
 mod removal;
 mod search;
+mod target;
 
 use crate::app::Context;
 use hcddl_domain::NodeId;
@@ -11,7 +12,7 @@ use hcddl_plan::measure::record::RunRecord;
 use hcddl_plan::plan::Plan;
 use hcddl_plan::registry::Registry;
 use hcddl_report::read::commits::Commits;
-use hcddl_report::run::diagnosis::{self, Diagnosis, Kind};
+use hcddl_report::run::diagnosis::{self, Diagnosis, Kind, Measure};
 use hcddl_report::terminal::seconds;
 use hcddl_runtime::record::RunDir;
 use hcddl_runtime::record::rundir::file;
@@ -21,6 +22,15 @@ use std::collections::BTreeSet;
 use std::path::Path;
 use std::sync::Arc;
 
+/// Under barriers the target takes the same commits however fast they come.
+fn measure(plan: &Plan) -> Measure {
+    if plan.target().is_some() && !plan.extension().is_synchronous {
+        Measure::Target
+    } else {
+        Measure::Commits
+    }
+}
+
 fn bottleneck(
     registry: &Registry,
     dir: &Path,
@@ -29,17 +39,21 @@ fn bottleneck(
     record: &RunRecord,
 ) -> Option<Diagnosis> {
     let (timeline, path) = diagnosis::read_path(dir)?;
-    let proposed = Diagnosis::of(&timeline, &path)?;
+    let measure = measure(plan);
+    let proposed = Diagnosis { measure, ..Diagnosis::of(&timeline, &path)? };
     // A run without training cannot know the work that the user's code decides.
     let is_counted = learner.capabilities().counted_work.is_some()
         || plan.flower().is_some()
-        || plan.algorithms().any(|algorithm| algorithm.reads_tensors());
+        || measure == Measure::Commits && plan.algorithms().any(|algorithm| algorithm.reads_tensors());
     if is_counted || proposed.kind == Kind::Wait || plan.schedule.is_some() {
         return Some(proposed);
     }
     let real = commit_times(dir, plan)?;
-    let simulate = |registry: &Registry| {
-        search::best(&Baseline::new(registry, plan, learner, record, &real)?, &timeline, &path)
+    let simulate = |registry: &Registry| match measure {
+        Measure::Target => target::best(registry, (plan, record), learner, (&timeline, &path)),
+        Measure::Commits => {
+            search::best(&Baseline::new(registry, plan, learner, record, &real)?, &timeline, &path)
+        }
     };
     // Users' code and their trace must see only the run that they asked for.
     let _untraced = tracing::subscriber::set_default(tracing::subscriber::NoSubscriber::new());
@@ -62,9 +76,11 @@ fn commit_times(dir: &Path, plan: &Plan) -> Option<Vec<f64>> {
 }
 
 /// There is no gain, since the scenario's devices and links need not be those that ran it.
-pub(super) fn of_deployment(cx: &Context<'_>, dir: &Path) {
+pub(super) fn of_deployment(cx: &Context<'_>, dir: &Path, plan: &Plan) {
     let found = diagnosis::read_path(dir).and_then(|(timeline, path)| Diagnosis::of(&timeline, &path));
-    found.into_iter().for_each(|diagnosis| cx.step("bottleneck", &diagnosis.to_string()));
+    if let Some(found) = found {
+        cx.step("bottleneck", &Diagnosis { measure: measure(plan), ..found }.to_string());
+    }
 }
 
 /// Returns notes with their topics, to follow the results.

@@ -4,10 +4,13 @@ use crate::app::error::check_threads;
 use crate::app::session::{self, Session};
 use crate::app::{Context, Ending, Error, Event, Overrides, Scenario, Usage};
 use hcddl_domain::NodeId;
+use hcddl_plan::measure::review::FindingKind;
 use hcddl_plan::plan::Plan;
 use hcddl_runtime::record::RunDir;
 use hcddl_runtime::record::rundir::file;
+use hcddl_sim::explore::Checked;
 use hcddl_sim::explore::attempt::Setup;
+use hcddl_sim::explore::search::explore_checked;
 use hcddl_sim::explore::{Exploration, ExploreOptions, Reach, Strategy, report};
 use std::collections::BTreeSet;
 use std::path::PathBuf;
@@ -101,9 +104,19 @@ fn search(cx: &Context<'_>, options: &SearchOptions) -> anyhow::Result<Search> {
         events_max: u64::MAX,
     };
     cx.emit(Event::SearchStarted(options.schedules));
-    let found = hcddl_sim::explore::explore(&setup, &engine, |_| cx.emit(Event::ScheduleTried));
+    let runs = Checked::from(&setup);
+    let found = explore_checked(runs.clone(), &engine, &mut |_| cx.emit(Event::ScheduleTried));
     cx.emit(Event::ProgressEnded);
     let found = found?;
+    let remarks = std::mem::take(&mut *runs.remarks());
+    for finding in remarks.findings.iter().flatten().filter(|finding| finding.kind != FindingKind::Scenario) {
+        cx.warn(&finding.text);
+    }
+    if remarks.staleness_max.len() > 1 {
+        let tiers =
+            remarks.staleness_max.iter().map(|(tier, largest)| format!("{largest} at the {tier} tier"));
+        cx.note("largest staleness", &Vec::from_iter(tiers).join(", "));
+    }
     let digest = session.digest();
     write(&dir, &session, &digest, &engine, &found)?;
     let ending = match (interrupt.load(Ordering::Relaxed), found.findings.is_empty()) {

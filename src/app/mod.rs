@@ -40,7 +40,6 @@
 mod again;
 pub(crate) mod attack;
 mod check;
-mod collapse;
 mod context;
 pub(crate) mod data;
 pub mod deploy;
@@ -54,6 +53,7 @@ mod export;
 pub(crate) mod gallery;
 pub(crate) mod import;
 mod init;
+mod initial_score;
 mod input;
 #[doc(hidden)]
 pub mod log;

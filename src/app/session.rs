@@ -219,7 +219,19 @@ impl Session<'_> {
         interrupt: Arc<AtomicBool>,
         resume: Option<Checkpoint>,
     ) -> Result<Simulated, RunError> {
-        hcddl_sim::sim::record(&self.plan, self.cx.registry, learner, options, observer, interrupt, resume)
+        let of_data =
+            [learner.notes(), self.written.evaluation_warnings(&self.plan, learner.as_ref())].concat();
+        let mut ran = hcddl_sim::sim::record(
+            &self.plan,
+            self.cx.registry,
+            learner,
+            options,
+            observer,
+            interrupt,
+            resume,
+        )?;
+        ran.record.note_scenario(of_data);
+        Ok(ran)
     }
 }
 

@@ -9,7 +9,9 @@ use hcddl_domain::error::UserError;
 use hcddl_domain::{Params, Span};
 use hcddl_learn::{Learner, safetensors};
 use hcddl_plan::measure::outcome::{Clock, Observer, RunnerKind, SimOptions, Summary};
+use hcddl_plan::measure::participation::Participation;
 use hcddl_plan::measure::record::RunRecord;
+use hcddl_plan::measure::review::{Finding, FindingKind};
 use hcddl_plan::plan::Plan;
 use hcddl_plan::scenario::load::Base;
 use hcddl_protocol::node::Reason;
@@ -125,6 +127,20 @@ pub struct SimulatedRun {
     /// Its final results.
     pub summary: Summary,
     pub(crate) record: RunRecord,
+}
+
+impl SimulatedRun {
+    /// What its review has found, and the warnings about its scenario.
+    #[must_use]
+    pub fn findings(&self) -> &[Finding] {
+        &self.record.findings
+    }
+
+    /// Its account by tier and by worker.
+    #[must_use]
+    pub fn participation(&self) -> &Participation {
+        &self.record.participation
+    }
 }
 
 /// Simulates a scenario and writes a run directory, like `hcddl sim`.
@@ -277,7 +293,7 @@ fn run(
     let run =
         SimulatedRun { dir: dir.path().to_owned(), summary: result.record.summary(), record: result.record };
     cx.emit(Event::SimulationEnded(&run));
-    run.record.warnings.iter().for_each(|warning| cx.warn(warning));
+    run.record.new_warnings().for_each(|warning| cx.warn(warning));
     notes.iter().for_each(|(topic, text)| cx.step(topic, text));
     cx.step("run directory", &dir.path().display().to_string());
     Ok(Simulation { dir: run.dir.clone(), ending: Ending::of(&run.record.end), runs: vec![run] })
@@ -387,8 +403,10 @@ pub(super) fn finish(
 ) -> anyhow::Result<()> {
     let _running = recorder.take_monitor();
     let further_models = std::mem::take(&mut recorder.further_models);
-    result.record.warnings.splice(..0, recorder.close_files()?);
-    super::collapse::review(dir.path(), plan, &mut result.record, || learner.classes());
+    if let Some(text) = recorder.close_files()? {
+        result.record.add(Finding::new(FindingKind::Records, text));
+    }
+    result.record.initial_score = super::initial_score::read(dir.path(), plan, &result.record);
     if let Some(values) = result.model.values() {
         hcddl_report::run::series::add_trial(learner, values, &mut result.record);
     }

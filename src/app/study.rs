@@ -241,7 +241,7 @@ fn answered(cx: &Context<'_>, mut result: StudyResult) -> StudyResult {
     // There is none before a run has ended.
     let Ok(study) = hcddl_report::read::Study::read(&result.dir) else { return result };
     let answer = Answer::of(&study);
-    answer.warnings().iter().for_each(|warning| cx.warn(warning));
+    answer.new_warnings().iter().for_each(|warning| cx.warn(warning));
     let lines: Vec<String> =
         answer.sentences().iter().map(|sentence| hcddl_domain::text::in_line(sentence)).collect();
     if let Some(overview) = answer.overview_text() {
@@ -289,16 +289,11 @@ fn execute(
     }
     cx.emit(Event::StudyStarted { runs: all, done: all - left });
     let interrupt = cx.interrupt();
-    let (mut failed, mut warnings) = (Vec::new(), BTreeSet::new());
+    let mut failed = Vec::new();
     let work = Work { study, dir: out, runs: pending, parallel: options.threads, data: data.clone() };
     let ran = options.engine.run(cx, work, &mut |entry| {
         dir.append(&entry)?;
         let finished = entry.finished;
-        if let Some(record) = entry.record {
-            warnings.extend(record.evaluation.into_iter().flat_map(|details| details.warnings));
-            // The others quote a run's own figures, so one run speaks for all.
-            warnings.extend(record.warnings.into_iter().filter(|_| finished.run == 0 && !record.is_deployed));
-        }
         if finished.status == Status::Failed {
             failed.push((finished.run, finished.reason.clone()));
         }
@@ -310,9 +305,7 @@ fn execute(
     let written = dir.write_tables();
     ran?;
     written?;
-    warnings.iter().for_each(|warning| cx.warn(warning));
     tell_failed(cx, study, &failed);
-    super::collapse::of_study(study, &dir)?.iter().for_each(|warning| cx.warn(warning));
     let ending = match (interrupt.load(Ordering::SeqCst), failed.is_empty()) {
         (true, _) => Ending::Interrupted,
         (false, true) => Ending::Done,

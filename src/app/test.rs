@@ -5,6 +5,7 @@ use anyhow::Context as _;
 use hcddl_deploy::deploy::remote::quote;
 use hcddl_domain::Seeds;
 use hcddl_plan::measure::outcome::{RunnerKind, Silent, SimOptions};
+use hcddl_plan::measure::review::{Finding, FindingKind, Unfired};
 use hcddl_plan::verdict;
 use hcddl_report::junit::{self, CaseResult};
 use hcddl_sim::many::{caught, in_order};
@@ -49,8 +50,19 @@ pub fn run(
     }
     let interrupt = cx.interrupt();
     let mut results = Vec::new();
+    let (mut unfired, mut said) = (Unfired::default(), std::collections::BTreeSet::new());
     let run = |index: usize| run_one(options, cx, &cases[index], &interrupt);
-    in_order(cx.registry, cases.len(), options.threads, run, |result| {
+    in_order(cx.registry, cases.len(), options.threads, run, |(mut result, findings)| {
+        let file = &cases[results.len()].file;
+        unfired.add_run(&findings);
+        if cases.get(results.len() + 1).is_none_or(|next| next.file != *file) {
+            result.failures.extend(std::mem::take(&mut unfired).failures());
+        }
+        for Finding { kind, subject, text, .. } in findings {
+            if !result.failures.contains(&text) && said.insert((file, kind, subject)) {
+                cx.warn(&format!("{}: {text}", file.display()));
+            }
+        }
         on_result(&result)?;
         results.push(result);
         anyhow::Ok(!interrupt.load(Ordering::SeqCst))
@@ -62,46 +74,48 @@ pub fn run(
     Ok(results)
 }
 
-fn run_one(options: &TestOptions, cx: &Context<'_>, case: &Case, interrupt: &Arc<AtomicBool>) -> CaseResult {
+fn run_one(
+    options: &TestOptions,
+    cx: &Context<'_>,
+    case: &Case,
+    interrupt: &Arc<AtomicBool>,
+) -> (CaseResult, Vec<Finding>) {
     let started = Instant::now();
     let scenario = Overrides { seed: case.seed.or(options.overrides.seed), ..options.overrides.clone() };
-    let (seeds, failures) = caught(|| attempt(&case.file, &scenario, cx, interrupt))
-        .unwrap_or_else(|panic| (None, vec![format!("a bug in hcddl: {panic}")]));
-    result(case, &scenario, seeds, failures, started.elapsed())
+    let (seeds, failures, findings) = caught(|| attempt(&case.file, &scenario, cx, interrupt))
+        .unwrap_or_else(|panic| (None, vec![format!("a bug in hcddl: {panic}")], Vec::new()));
+    (result(case, &scenario, seeds, failures, started.elapsed()), findings)
 }
 
-/// The seeds of the run, once they are known, and what it failed to do.
+/// The seeds of the run, once they are known, what it failed to do, and its findings.
 fn attempt(
     file: &Path,
     scenario: &Overrides,
     cx: &Context<'_>,
     interrupt: &Arc<AtomicBool>,
-) -> (Option<Seeds>, Vec<String>) {
+) -> (Option<Seeds>, Vec<String>, Vec<Finding>) {
     let session = match session::load(&Scenario::file(file), scenario, cx) {
         Ok(session) => session,
-        Err(error) => return (None, vec![error.to_string()]),
+        Err(error) => return (None, vec![error.to_string()], Vec::new()),
     };
-    // What is expected and not looked at would pass.
-    for warning in session.plan.warnings.iter().filter(|warning| warning.starts_with("`expect")) {
-        cx.warn(&format!("{}: {warning}", file.display()));
-    }
     let seeds = Some(session.plan.seeds);
     let engine = SimOptions { threads: 1, runner: RunnerKind::Direct, ..SimOptions::default() };
     let learner = match session.learner_to_simulate() {
         Ok(learner) => learner,
-        Err(error) => return (seeds, vec![error.to_string()]),
+        Err(error) => return (seeds, vec![error.to_string()], Vec::new()),
     };
     let ran = session.run(learner, &engine, &mut Silent, Arc::clone(interrupt), None);
-    ran.iter()
-        .flat_map(|ran| &ran.record.warnings)
-        .for_each(|warning| cx.warn(&format!("{}: {warning}", file.display())));
-    (
-        seeds,
-        ran.map_or_else(
-            |error| vec![error.to_string()],
-            |ran| verdict::unmet(&session.plan.expect, &ran.record),
-        ),
-    )
+    match ran {
+        Ok(ran) => {
+            let failures = verdict::unmet(&session.plan.expect, &ran.record);
+            // The warnings about the data were given when they were loaded.
+            let is_new = |finding: &Finding| {
+                finding.kind != FindingKind::Scenario || session.plan.warnings.contains(&finding.text)
+            };
+            (seeds, failures, ran.record.findings.into_iter().filter(is_new).collect())
+        }
+        Err(error) => (seeds, vec![error.to_string()], Vec::new()),
+    }
 }
 
 fn result(

@@ -92,17 +92,17 @@ fn a_synchronous_run_ends_with_the_version_that_reached_the_target_however_late_
 }
 
 #[test]
-fn a_failed_site_gives_no_score_and_a_restarted_node_asks_again() {
+fn the_simulator_scores_a_failed_site_and_a_restarted_node_asks_again() {
     let farms = Farms::new();
-    for (name, events, missing) in [
+    for (name, events, absent) in [
         ("gone", "{at: 150ms, crash: worker2}", 1),
         ("back", "{at: 150ms, crash: worker2}, {at: 2s, restart: worker2}", 0),
         ("root", "{at: 150ms, crash: global}, {at: 2s, restart: global}", 0),
     ] {
         let faults = format!("--set=faults={{detection: 10ms, events: [{events}]}}");
         let summary = farms.train("sim", name, &[EVERY, "--set=network.lan.latency=50ms", &faults]);
-        assert_eq!(summary["evaluation"]["missing"].as_array().unwrap().len(), missing, "{name}");
-        assert_eq!(summary["metrics"]["worst_site_accuracy"].is_null(), missing > 0, "{name}");
+        assert_eq!(summary["evaluation"]["filled_in"].as_array().map_or(0, Vec::len), absent, "{name}");
+        assert!(summary["metrics"]["worst_site_accuracy"].is_number(), "{name}");
         let rows = std::fs::read_to_string(farms.path(&format!("{name}/metrics.csv"))).unwrap();
         assert_eq!(rows.lines().skip(1).map(|row| &row[..1]).collect::<String>(), "01234", "{name}");
     }

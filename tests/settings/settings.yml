@@ -46,6 +46,7 @@ shapes:
 not_drawn:
   name | description: Labels do not affect a run.
   expect*: Only `hcddl test` reads them, and `verdict.rs` checks each.
+  evaluation.min_site_share: It needs sites. `tests/review/coverage.rs` checks its effects and refusals.
   training.freeze: Its values depend on the model. `tests/frozen.rs` checks its effects and refusals.
   flower*: An app needs Python. `python/tests/test_flower_scenario.py` checks its keys and refusals.
   topology: The shapes vary it.

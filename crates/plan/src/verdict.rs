@@ -2,26 +2,10 @@
 
 use crate::measure::outcome::Summary;
 use crate::measure::record::{Figure, RunRecord};
+use crate::measure::review::{FindingKind, kept_alive_by_timers};
 use crate::measure::score::{Better, Score};
 use crate::plan::Expect;
-use hcddl_domain::Span;
 use hcddl_protocol::node::end::End;
-
-/// The counter of the seconds from the last commit to the time limit, if that was long and only timers were left.
-#[doc(hidden)]
-pub const TIMERS_ONLY_S: &str = "timers_only_s";
-
-/// Such a run is not known to have stalled, because a timer may yet lead to a commit.
-#[doc(hidden)]
-#[must_use]
-pub fn kept_alive_by_timers(record: &RunRecord) -> Option<String> {
-    let silence = Span::from_seconds(record.value(TIMERS_ONLY_S)?);
-    Some(format!(
-        "only timers kept the run alive for its last {silence}, after {} commits; check that the policy aggregates and replies, \
-         and that its timer is shorter than `training.max_time`",
-        record.totals.commits
-    ))
-}
 
 /// What a run failed to do, a sentence each; empty when it passed. Without any expectation a run passes
 /// unless it stalled.
@@ -56,6 +40,18 @@ pub fn unmet(expect: &Expect, record: &RunRecord) -> Vec<String> {
         ),
     ] {
         failures.extend(bound.and_then(|bound| compare(what, value, better, bound)));
+    }
+    for tier in record.participation.local_tiers() {
+        let what = format!("mean staleness at the {} tier", tier.name);
+        failures.extend(
+            expect
+                .staleness_mean_max
+                .and_then(|bound| compare(&what, Some(tier.staleness.mean), Better::Lower, bound)),
+        );
+    }
+    if record.is_partial() && expect.accuracy_min.or(expect.loss_max).or(expect.reward_min).is_some() {
+        let finding = record.findings.iter().find(|finding| finding.kind == FindingKind::PartialScore);
+        failures.push(finding.map_or("the score is partial".to_owned(), |finding| finding.text.clone()));
     }
     if expect.no_lost_update && totals.lost_updates > 0 {
         failures.push(format!("{} update(s) were lost, expected none", totals.lost_updates));

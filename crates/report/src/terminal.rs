@@ -65,13 +65,13 @@ pub fn brief(record: &RunRecord) -> String {
         "commits",
         Some(format!("{}, from {}", totals.commits, counted(totals.client_fits as usize, "training job"))),
     );
-    let stale = record.measured(Figure::Staleness, totals.staleness).filter(|stale| stale.max > 0);
-    row("staleness", stale.map(|stale| format!("{:.2} on average, and at most {}", stale.mean, stale.max)));
+    row("staleness", staleness_by_tier(record));
     let unused = totals.dropped_updates.iter().map(|(why, count)| format!("{count} {why}"));
     let unused = Vec::from_iter(
         unused.chain((totals.lost_updates > 0).then(|| format!("{} lost", totals.lost_updates))),
     );
     row("unused updates", (!unused.is_empty()).then(|| unused.join(", ")));
+    row("discarded work", discarded(record));
     row("traffic", Some(format!("{} up, {} down", bytes(totals.bytes_up), bytes(totals.bytes_down))));
     row("energy", (!record.is_deployed && totals.energy_j > 0.0).then(|| joules(totals.energy_j)));
     let is_evident = matches!(record.end, End::Rounds | End::Target | End::Interrupted);
@@ -181,6 +181,18 @@ fn results(record: &RunRecord) -> Table {
         "staleness",
         record.measured(Figure::Staleness, &record.totals.staleness).map_or(UNKNOWN.into(), staleness),
     );
+    for tier in record.participation.local_tiers() {
+        row(&format!("  {} tier", tier.name), staleness(&tier.staleness));
+    }
+    if let Some(text) = discarded(record) {
+        row("discarded work", text);
+    }
+    for tier in record.participation.tiers.iter().filter(|tier| tier.contributors < tier.clients) {
+        row(
+            "contributors",
+            format!("{} of the {} tier's {} clients", tier.contributors, tier.name, tier.clients),
+        );
+    }
     row("bytes up", bytes(record.totals.bytes_up));
     row("bytes down", bytes(record.totals.bytes_down));
     for (tier, sent) in &record.totals.bytes_by_tier {
@@ -237,6 +249,37 @@ fn split(record: &RunRecord, split: &BTreeMap<String, TimeSplit>) -> Table {
         column.set_cell_alignment(CellAlignment::Right);
     }
     table
+}
+
+/// `None` if no update was stale.
+fn staleness_by_tier(record: &RunRecord) -> Option<String> {
+    let text = |stale: Staleness| format!("{:.2} on average, and at most {}", stale.mean, stale.max);
+    let tiers = &record.participation.tiers;
+    if tiers.len() <= 1 {
+        return record
+            .measured(Figure::Staleness, record.totals.staleness)
+            .filter(|stale| stale.max > 0)
+            .map(text);
+    }
+    let each = tiers.iter().map(|tier| format!("{}: {}", tier.name, text(tier.staleness)));
+    tiers.iter().any(|tier| tier.staleness.max > 0).then(|| Vec::from_iter(each).join("; "))
+}
+
+/// The cancelled and rejected work of all tiers, if there is any.
+fn discarded(record: &RunRecord) -> Option<String> {
+    let mut all = Vec::new();
+    for tier in &record.participation.tiers {
+        let place =
+            if record.participation.tiers.len() > 1 { format!(" ({})", tier.name) } else { String::new() };
+        let counts = [(tier.work.cancelled, "cancelled job"), (tier.work.rejected, "rejected update")];
+        all.extend(
+            counts
+                .into_iter()
+                .filter(|(count, _)| *count > 0)
+                .map(|(count, noun)| counted(count as usize, noun) + &place),
+        );
+    }
+    (!all.is_empty()).then(|| all.join(", "))
 }
 
 fn staleness(staleness: &Staleness) -> String {

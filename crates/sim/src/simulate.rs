@@ -62,7 +62,11 @@ fn run(
     let plan = scenario::resolve(written, registry)?;
     let learner = written.learner(&plan, registry)?;
     let interrupt = Arc::new(AtomicBool::new(false));
-    Ok(sim::run(&plan, registry, learner, options, observer, interrupt, None)?)
+    let mut ran = sim::record(&plan, registry, learner, options, observer, interrupt, None)?;
+    if !ran.record.warnings.is_empty() {
+        ran.record.evaluation.get_or_insert_default().warnings.clone_from(&ran.record.warnings);
+    }
+    Ok(ran.into())
 }
 
 #[cfg(test)]

@@ -4,6 +4,8 @@ use crate::error::SearchDetails;
 use crate::load::Loaded;
 use crate::{Error, Failure, Sim, Summary, UserError};
 use hcddl_domain::OptionError;
+use hcddl_plan::measure::record::RunRecord;
+use hcddl_plan::measure::review::FindingKind;
 use hcddl_plan::plan::Expect;
 use hcddl_plan::plan::schedule::{self, Schedule};
 use hcddl_sim::explore::attempt::Setup;
@@ -12,6 +14,7 @@ use hcddl_sim::explore::{
     Checked, EXPECT, ExploreOptions, Finding, Reach, Variation, enumerate, explore_checked, report,
 };
 use hcddl_sim::run::RunError;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// A search in which every schedule passed.
@@ -24,8 +27,10 @@ pub struct Exploration {
     pub virtual_time_s_max: f64,
     /// The lowest final accuracy, if the model has one.
     pub accuracy_min: Option<f64>,
-    /// The largest staleness of a committed update.
+    /// The largest staleness of an update that the root committed.
     pub staleness_max: u64,
+    /// The same for each tier, by its name.
+    pub staleness_max_by_tier: BTreeMap<String, u64>,
     /// The orders of arrival that were enumerated besides the schedules.
     pub orders: usize,
     /// They are all orders of so many first updates.
@@ -103,12 +108,24 @@ impl Sim {
             if let Some(finding) = &orders.finding {
                 return told(loaded, runs, finding, Some(Variation::Order)).map(Err);
             }
+            let mut remarks = runs.remarks();
+            if loaded.is_users {
+                let unfired = remarks.unfired.failures();
+                if !unfired.is_empty() {
+                    return Ok(Err(loaded.failure(unfired, None).into()));
+                }
+                let own = remarks.findings.take().into_iter().flatten();
+                remarks.warnings.extend(
+                    own.filter(|finding| finding.kind != FindingKind::Scenario).map(|finding| finding.text),
+                );
+            }
             let all = || found.tried.iter().chain([&found.base]);
             let exploration = Exploration {
                 schedules: found.tried.len(),
                 virtual_time_s_max: all().map(|tried| tried.virtual_time_s).fold(0.0, f64::max),
                 accuracy_min: all().filter_map(|tried| tried.accuracy).reduce(f64::min),
                 staleness_max: all().map(|tried| tried.staleness_max).fold(0, u64::max),
+                staleness_max_by_tier: remarks.staleness_max.clone(),
                 orders: orders.runs,
                 arrivals: orders.arrivals,
             };
@@ -149,7 +166,7 @@ impl Sim {
         };
         // Every schedule has a trace of its own.
         let expect = Expect { trace_digest: None, ..loaded.plan.expect.clone() };
-        let failures = |summary: &Summary| self.failures(&expect, summary);
+        let failures = |record: &RunRecord| self.failures(&expect, record);
         let mut runs = Checked::new(setup, &failures);
         runs.decisions_max = budget.decisions;
         let result = work(&runs);

@@ -262,6 +262,7 @@ impl Laws {
         let mut loaded = sim.load(sim.seed, None)?;
         // They are about a scenario that the user did not write.
         loaded.warnings.clear();
+        loaded.is_users = false;
         match sim.search(&loaded, self.budget(schedules, orders)) {
             Err(Error::Failed(failure)) => Err(Failure { setup: Some(scenario), ..failure }.into()),
             result => Ok(result?.0),

@@ -44,6 +44,8 @@ pub use explore::Exploration;
 pub use hcddl_domain::error::UserError;
 pub use hcddl_plan::Registry;
 pub use hcddl_plan::measure::outcome::{CommitRow, EvaluationRow, Summary};
+pub use hcddl_plan::measure::participation::Participation;
+pub use hcddl_plan::measure::review::{Finding, FindingKind};
 pub use hcddl_protocol::node::Reason;
 pub use laws::{Coverage, Laws};
 pub use run::Run;

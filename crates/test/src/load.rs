@@ -1,9 +1,10 @@
 //! From a builder to a plan, and from a summary to what it failed to do.
 
 use crate::sim::{Change, Scenario, Sim};
-use crate::{Failure, Summary, UserError};
+use crate::{Failure, UserError};
 use hcddl_domain::Seeds;
 use hcddl_learn::Learner;
+use hcddl_plan::measure::record::RunRecord;
 use hcddl_plan::plan::{Expect, Plan};
 use hcddl_plan::scenario::load::{Base, set_schedule};
 use hcddl_plan::scenario::{self, Source};
@@ -15,6 +16,8 @@ use std::path::Path;
 use std::sync::{Arc, Once};
 
 pub(crate) struct Loaded {
+    /// False for the scenarios of `Laws`, whose findings say nothing about the policy.
+    pub(crate) is_users: bool,
     pub(crate) plan: Plan,
     pub(crate) learner: Arc<dyn Learner>,
     pub(crate) warnings: Vec<String>,
@@ -97,6 +100,7 @@ impl Sim {
         footprint::ensure_simulation(&plan, learner.as_ref(), &self.registry)
             .map_err(|error| written.source.option_error("model", error))?;
         Ok(Loaded {
+            is_users: true,
             warnings: [
                 plan.warnings.clone(),
                 learner.notes(),
@@ -127,12 +131,13 @@ impl Sim {
         usize::from(self.registry.host.is_some())
     }
 
-    pub(crate) fn failures(&self, expect: &Expect, summary: &Summary) -> Vec<String> {
+    pub(crate) fn failures(&self, expect: &Expect, record: &RunRecord) -> Vec<String> {
+        let summary = &record.summary();
         let own = self.conditions.iter().filter_map(|(description, holds)| match caught(|| holds(summary)) {
             Ok(true) => None,
             Ok(false) => Some(format!("not true: {description}")),
             Err(panic) => Some(format!("not true: {description}: {panic}")),
         });
-        verdict::failures(expect, summary).into_iter().chain(own).collect()
+        verdict::unmet(expect, record).into_iter().chain(own).collect()
     }
 }

@@ -1,8 +1,11 @@
 //! Runs a test on one seed or many.
 
 use crate::load::Loaded;
-use crate::{CommitRow, Error, EvaluationRow, Sim, Summary, UserError};
+use crate::{
+    CommitRow, Error, EvaluationRow, Failure, Finding, FindingKind, Participation, Sim, Summary, UserError,
+};
 use hcddl_plan::measure::outcome::{Observer, Progress, RunnerKind, SimOptions, TimelineSpan};
+use hcddl_plan::measure::review::Unfired;
 use hcddl_sim::many::{caught, in_order};
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -21,8 +24,12 @@ pub struct Run {
     pub nodes: Vec<String>,
     /// The final trainable weights in flat order; for peers, their mean. Empty in a timing-only run.
     pub weights: Vec<f32>,
-    /// Settings without effect and doubts about the data. They are also printed.
+    /// The texts of the findings. They are also printed.
     pub warnings: Vec<String>,
+    /// What the review of the run has found, and the warnings about its scenario.
+    pub findings: Vec<Finding>,
+    /// The account by tier and by worker.
+    pub participation: Participation,
 }
 
 #[derive(Default)]
@@ -75,42 +82,55 @@ impl Sim {
             )
             .into());
         }
-        let (mut runs, mut warned) = (Vec::new(), BTreeSet::new());
+        let (mut runs, mut warned, mut unfired) = (Vec::new(), BTreeSet::new(), Unfired::default());
         let run = |index: usize| {
             self.load(seeds[index], None).map(|loaded| {
-                let run = self.simulate(&loaded);
-                let warnings = run.as_ref().map_or(loaded.warnings, |run| run.warnings.clone());
-                (run, warnings)
+                let mut findings = Vec::from_iter(
+                    loaded.warnings.iter().map(|text| Finding::new(FindingKind::Scenario, text.clone())),
+                );
+                (self.simulate(&loaded, &mut findings), findings, loaded.failure(Vec::new(), None))
             })
         };
         in_order(&self.registry, seeds.len(), self.threads(), run, |result| {
-            let (run, warnings) = result?;
-            warnings.iter().filter(|text| warned.insert((*text).clone())).for_each(|text| (self.warn)(text));
+            let (run, findings, failure) = result?;
+            unfired.add_run(&findings);
+            let reasons =
+                if runs.len() + 1 == seeds.len() && run.is_ok() { unfired.failures() } else { Vec::new() };
+            for Finding { kind, subject, text, .. } in findings {
+                if !reasons.contains(&text) && warned.insert((kind, subject)) {
+                    (self.warn)(&text);
+                }
+            }
             runs.push(run?);
-            Ok::<_, Error>(true)
+            if reasons.is_empty() { Ok(true) } else { Err(Error::from(Failure { reasons, ..failure })) }
         })?;
         Ok(runs)
     }
 
-    fn simulate(&self, loaded: &Loaded) -> Result<Run, Error> {
+    /// Also a run that fails leaves its findings, since they may say why.
+    fn simulate(&self, loaded: &Loaded, findings: &mut Vec<Finding>) -> Result<Run, Error> {
         let (plan, learner, interrupt) =
             (&loaded.plan, Arc::clone(&loaded.learner), Arc::clone(&self.interrupt));
         let options = SimOptions { threads: 1, runner: RunnerKind::Direct, ..SimOptions::default() };
         let mut history = History::default();
-        let result = caught(|| {
+        let mut result = caught(|| {
             hcddl_sim::sim::record(plan, &self.registry, learner, &options, &mut history, interrupt, None)
         })
         .map_err(|panic| loaded.failure(vec![format!("panicked: {panic}")], None))?
         .map_err(Error::of_simulator)?;
+        result.record.note_scenario(loaded.warnings.iter().cloned());
+        findings.clone_from(&result.record.findings);
         let summary = result.record.summary();
-        let missed = self.failures(&plan.expect, &summary);
+        let missed = self.failures(&plan.expect, &result.record);
         // An exception is the cause of whatever else went wrong.
         let reasons = self.registry.take_problem().map_or(missed, |problem| vec![problem]);
         if !reasons.is_empty() {
             return Err(loaded.failure(reasons, None).into());
         }
         Ok(Run {
-            warnings: [loaded.warnings.clone(), result.record.warnings].concat(),
+            warnings: result.record.warnings,
+            findings: result.record.findings,
+            participation: result.record.participation,
             summary,
             commits: history.commits,
             evaluations: history.evaluations,

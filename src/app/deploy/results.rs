@@ -1,6 +1,6 @@
 //! What the nodes of a run reported, as a run directory has it.
 
-use crate::app::{Context, Overrides, collapse, session};
+use crate::app::{Context, Overrides, initial_score, session};
 use anyhow::Context as _;
 use hcddl_deploy::deploy::gather::{self, Results};
 use hcddl_deploy::deploy::result::NodeResult;
@@ -46,11 +46,11 @@ pub fn gather_so_far(dir: &Path, is_running: bool, cx: &Context<'_>) -> anyhow::
         }
     }
     note_generators(&gathered, cx);
-    crate::app::diagnosis::of_deployment(cx, dir);
+    crate::app::diagnosis::of_deployment(cx, dir, plan);
     // The data may be on the devices only.
     let classes = || learner.or_else(|| session.learner().ok())?.classes();
-    gathered.record.conclude(plan, false);
-    collapse::review(dir, plan, &mut gathered.record, classes);
+    gathered.record.conclude(plan, false, classes);
+    gathered.record.initial_score = initial_score::read(dir, plan, &gathered.record);
     crate::app::model::write_names(dir).context("cannot write names.json")?;
     let summary = hcddl_files::json(&gathered.record.stored());
     for (name, text) in

@@ -91,84 +91,100 @@ impl<'a> Baseline<'a> {
 
     /// How many times as fast commits come without a cause, or without one limit of its links.
     pub fn gain(&self, cause: &Diagnosis, limit: Option<Limit>) -> Option<f64> {
-        let ids: BTreeMap<&str, NodeId> =
-            self.plan.nodes.iter().map(|node| node.name.as_str()).zip((0..).map(NodeId)).collect();
-        let members =
-            cause.members.iter().map(|(from, to)| Some((*ids.get(from.as_str())?, *ids.get(to.as_str())?)));
-        let members: Vec<_> = members.collect::<Option<_>>()?;
-        let mut plan = self.plan.clone();
-        match limit {
-            Some(limit) => self.remove(limit, &members, &mut plan)?,
-            None if cause.kind == Kind::Link => plan.evaluation.extension.free_links.extend(members),
-            None => members.iter().for_each(|(node, _)| plan.nodes[node.index()].slowdown = 0.0),
-        }
+        let plan = without(&self.plan, cause, limit, 0.0)?;
         let (before, after) = self.times.iter().zip(self.commit_times(&plan)?).next_back()?;
         Some(before.seconds() / after.seconds().max(1e-9))
     }
 
-    /// `None` if there is nothing to remove.
-    fn remove(&self, limit: Limit, links: &[(NodeId, NodeId)], plan: &mut Plan) -> Option<()> {
-        let routes: Vec<_> = links.iter().filter_map(|(from, to)| self.plan.route(*from, *to)).collect();
-        let kinds = routes.iter().map(|route| usize::from(route.index));
-        match limit {
-            _ if plan.behaviour().has(Legacy::OwnRoundTrips) => return None,
-            Limit::Latency => {
-                let mut places = Vec::new();
-                for hop in links.iter().map(|(from, to)| hop(plan, *from, *to)) {
-                    // Every message is compared with every injection, so many links share one.
-                    let place = match links.len() {
-                        ..=32 => (Place::Link(hop.from, hop.to), hop.direction.or(Some(Direction::Up))),
-                        _ => (if hop.lan { Place::Lan } else { Place::Wan }, hop.direction),
-                    };
-                    if !places.contains(&place) {
-                        places.push(place);
-                    }
-                }
-                plan.injections.extend(places.into_iter().map(|(place, direction)| Injection {
-                    place,
-                    direction,
-                    from: Time::ZERO,
-                    until: Time::MAX,
-                    bursts: None,
-                    change: Change::Scale(0.0),
-                }));
-            }
-            Limit::Bandwidth => {
-                let ports: BTreeSet<_> = routes.iter().flat_map(|route| route.way()).collect();
-                ports.iter().for_each(|port| plan.network.ports[port.0 as usize].bytes_per_second *= FASTER);
-                kinds.for_each(|kind| plan.network.links[kind].rate_max = f64::INFINITY);
-                plan.traces
-                    .retain(|trace| !matches!(&trace.what, Changing::Rate(port, _) if ports.contains(port)));
-            }
-            Limit::Loss => {
-                routes.iter().find(|route| route.link.loss > 0.0)?;
-                kinds.for_each(|kind| plan.network.links[kind].loss = 0.0);
-            }
-        }
-        Some(())
-    }
-
     fn commit_times(&self, plan: &Plan) -> Option<Vec<Time>> {
-        let options = SimOptions { threads: 1, runner: RunnerKind::Direct, ..SimOptions::default() };
-        let stop = Arc::new(AtomicBool::new(false));
-        let mut commits = Commits { plan, stop: &stop, events_left: self.events_max, times: Vec::new() };
-        let run = || {
-            hcddl_sim::sim::record(
-                plan,
-                self.registry,
-                Arc::clone(self.learner),
-                &options,
-                &mut commits,
-                Arc::clone(&stop),
-                None,
-            )
-        };
-        // A user's policy may fail in an order of events that its own run never had.
-        hcddl_sim::many::caught(|| tracing::dispatcher::with_default(&tracing::Dispatch::none(), run))
-            .ok()?
-            .ok()?;
-        self.registry.take_problem().is_none().then_some(commits.times)
+        Some(simulate(self.registry, plan, self.learner, self.events_max)?.0)
     }
+}
+
+/// The plan without a cause, or without one limit of its links. Devices keep this share of their time.
+pub(super) fn without(base: &Plan, cause: &Diagnosis, limit: Option<Limit>, share: f64) -> Option<Plan> {
+    let ids: BTreeMap<&str, NodeId> =
+        base.nodes.iter().map(|node| node.name.as_str()).zip((0..).map(NodeId)).collect();
+    let members =
+        cause.members.iter().map(|(from, to)| Some((*ids.get(from.as_str())?, *ids.get(to.as_str())?)));
+    let members: Vec<_> = members.collect::<Option<_>>()?;
+    let mut plan = base.clone();
+    match limit {
+        Some(limit) => remove(base, limit, &members, &mut plan)?,
+        None if cause.kind == Kind::Link => plan.evaluation.extension.free_links.extend(members),
+        None => members.iter().for_each(|(node, _)| plan.nodes[node.index()].slowdown *= share),
+    }
+    Some(plan)
+}
+
+/// `None` if there is nothing to remove.
+fn remove(base: &Plan, limit: Limit, links: &[(NodeId, NodeId)], plan: &mut Plan) -> Option<()> {
+    let routes: Vec<_> = links.iter().filter_map(|(from, to)| base.route(*from, *to)).collect();
+    let kinds = routes.iter().map(|route| usize::from(route.index));
+    match limit {
+        _ if plan.behaviour().has(Legacy::OwnRoundTrips) => return None,
+        Limit::Latency => {
+            let mut places = Vec::new();
+            for hop in links.iter().map(|(from, to)| hop(plan, *from, *to)) {
+                // Every message is compared with every injection, so many links share one.
+                let place = match links.len() {
+                    ..=32 => (Place::Link(hop.from, hop.to), hop.direction.or(Some(Direction::Up))),
+                    _ => (if hop.lan { Place::Lan } else { Place::Wan }, hop.direction),
+                };
+                if !places.contains(&place) {
+                    places.push(place);
+                }
+            }
+            plan.injections.extend(places.into_iter().map(|(place, direction)| Injection {
+                place,
+                direction,
+                from: Time::ZERO,
+                until: Time::MAX,
+                bursts: None,
+                change: Change::Scale(0.0),
+            }));
+        }
+        Limit::Bandwidth => {
+            let ports: BTreeSet<_> = routes.iter().flat_map(|route| route.way()).collect();
+            ports.iter().for_each(|port| plan.network.ports[port.0 as usize].bytes_per_second *= FASTER);
+            kinds.for_each(|kind| plan.network.links[kind].rate_max = f64::INFINITY);
+            plan.traces
+                .retain(|trace| !matches!(&trace.what, Changing::Rate(port, _) if ports.contains(port)));
+        }
+        Limit::Loss => {
+            routes.iter().find(|route| route.link.loss > 0.0)?;
+            kinds.for_each(|kind| plan.network.links[kind].loss = 0.0);
+        }
+    }
+    Some(())
+}
+
+/// The times of its commits, and its record. It is interrupted after so many events.
+pub(super) fn simulate(
+    registry: &Registry,
+    plan: &Plan,
+    learner: &Arc<dyn Learner>,
+    events_max: u64,
+) -> Option<(Vec<Time>, RunRecord)> {
+    let options = SimOptions { threads: 1, runner: RunnerKind::Direct, ..SimOptions::default() };
+    let stop = Arc::new(AtomicBool::new(false));
+    let mut commits = Commits { plan, stop: &stop, events_left: events_max, times: Vec::new() };
+    let run = || {
+        hcddl_sim::sim::record(
+            plan,
+            registry,
+            Arc::clone(learner),
+            &options,
+            &mut commits,
+            Arc::clone(&stop),
+            None,
+        )
+    };
+    // A user's policy may fail in an order of events that its own run never had.
+    let ran = hcddl_sim::many::caught(|| tracing::dispatcher::with_default(&tracing::Dispatch::none(), run))
+        .ok()?
+        .ok()?;
+    registry.take_problem().is_none().then_some((commits.times, ran.record))
 }
 
 fn is_close(a: f64, b: f64) -> bool {

@@ -9,8 +9,9 @@ use std::path::Path;
 
 /// Says what came out; results of a run that ended early are what there is.
 pub fn show(dir: &Path, gathered: &Gathered) -> anyhow::Result<()> {
-    output::record(&record(dir)?)?;
-    for warning in &gathered.warnings {
+    let record = record(dir)?;
+    output::record(&record)?;
+    for warning in record.new_warnings() {
         output::note("warning", warning);
     }
     if !gathered.energy.is_empty() {

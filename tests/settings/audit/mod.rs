@@ -13,6 +13,7 @@ mod federation;
 mod logs;
 mod objective;
 mod outputs;
+mod participation;
 mod planted;
 mod predictions;
 mod reference;
@@ -50,6 +51,7 @@ const INVARIANTS: Invariants = &[
     ("every reader names the true end", ends::check),
     ("a prediction depends on its own row alone", predictions::rows_alone),
     ("a continued run starts as the old model", predictions::continued),
+    ("the account agrees with the commits", participation::check),
     ("a resumed run is the same run", resume::check),
     ("a study has the results of its present scenario", study::check),
     ("every reader has one objective with one value", objective::check),

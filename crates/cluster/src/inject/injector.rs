@@ -18,6 +18,8 @@ pub struct Injector<'a> {
     phases: BTreeMap<usize, SlowPhases>,
     /// Injections that are in recorded durations already.
     recorded: Vec<bool>,
+    /// Whether each has changed a message or a job.
+    applied: Vec<bool>,
 }
 
 /// What an injector remembers of a run.
@@ -39,7 +41,14 @@ impl<'a> Injector<'a> {
             _ => None,
         });
         let recorded = vec![false; injections.len()];
-        Self { injections, seed, state: InjectState::default(), phases: phases.collect(), recorded }
+        Self {
+            injections,
+            seed,
+            state: InjectState::default(),
+            phases: phases.collect(),
+            applied: recorded.clone(),
+            recorded,
+        }
     }
 
     /// Those that also held in a run whose durations are used (told by their settings, as `Debug` writes them) are in
@@ -62,6 +71,7 @@ impl<'a> Injector<'a> {
             if !injection.concerns(hop) || !self.is_active(i, now) {
                 continue;
             }
+            self.applied[i] |= !matches!(injection.change, Change::SlowDown(_));
             latency = match &injection.change {
                 Change::Add(amount) => latency + self.draw(i, amount, now, hop, number),
                 Change::Scale(factor) => latency.scale(*factor),
@@ -90,10 +100,17 @@ impl<'a> Injector<'a> {
             if let Some(factor) = injection.slows(node)
                 && self.is_active(i, now)
             {
+                self.applied[i] = true;
                 product *= factor;
             }
         }
         product
+    }
+
+    /// The injections that have taken effect, here or in the recorded durations.
+    #[doc(hidden)]
+    pub fn applied(&self) -> impl Iterator<Item = usize> {
+        (0..self.applied.len()).filter(|index| self.applied[*index] || self.recorded[*index])
     }
 
     fn is_active(&mut self, index: usize, now: Time) -> bool {

@@ -2,6 +2,7 @@
 //! measured instead of modelled times. Times are of one clock, the root's, which starts with its process; evaluations
 //! of peers are each by its own.
 
+mod evidence;
 mod lost;
 pub(super) mod peers;
 mod privacy;
@@ -21,6 +22,7 @@ use hcddl_learn::Learner;
 use hcddl_learn::safetensors;
 use hcddl_plan::measure::outcome::{Summary, TimeSplit};
 use hcddl_plan::measure::record::{RunRecord, Totals, decode_end};
+use hcddl_plan::measure::review::{Finding, FindingKind};
 use hcddl_plan::plan::Plan;
 use hcddl_protocol::node::Reason;
 use hcddl_protocol::node::kinds::ACK;
@@ -125,14 +127,6 @@ pub fn collect(
         }
         _ => None,
     };
-    warnings.extend(
-        lives
-            .iter()
-            .flatten()
-            .filter_map(|life| read_activity(life))
-            .flat_map(|own| own.warnings)
-            .map(|text| in_cell(&text, 400)),
-    );
     warnings.extend(undone::lost_commits(run, plan));
     warnings.extend(sites::inherited_weight(plan, &nodes));
     warnings.extend(observed.cut_off.iter().map(|(node, at)| {
@@ -161,7 +155,9 @@ pub fn collect(
     warnings.extend(privacy::report(run, plan, learner, &nodes, &mut told));
     told.totals.energy_j = hosts.iter().map(|host| host.joules).sum();
     told.totals.energy_by_host_j = hosts.iter().map(|host| (host.host.clone(), host.joules)).collect();
-    let record = RunRecord { warnings, ..told };
+    let mut record =
+        RunRecord { warnings: Vec::new(), evidence: evidence::read(run, plan, &lives, &nodes), ..told };
+    warnings.into_iter().for_each(|text| record.add(Finding::new(FindingKind::Records, text)));
     let best_accuracy = best_accuracy(&run.join(file::METRICS));
     let configuring_s = traces::configuring_s(&observed);
     let energy = energy::told(&hosts);
@@ -194,11 +190,6 @@ fn last_error(log: &Path) -> Option<String> {
     let cause =
         ending.find(|line| line.starts_with("error: ") || line.starts_with("memory allocation of "))?;
     Some(in_cell(cause.trim_start_matches("error: "), 400))
-}
-
-fn read_activity(life: &Path) -> Option<hcddl_plan::measure::activity::Activity> {
-    let text = read_bounded(&life.join(NodeResult::FILE)).ok()?;
-    serde_json::from_str::<super::result::StoredActivity>(&text).ok().map(|stored| stored.activity)
 }
 
 fn read_result(life: &Path) -> anyhow::Result<Option<NodeResult>> {

@@ -96,6 +96,7 @@ pub(crate) struct ResultFile<'a> {
 /// Reads only that addition, which older releases did not write.
 #[derive(Deserialize)]
 pub(crate) struct StoredActivity {
+    #[serde(default)]
     pub activity: Activity,
 }
 

@@ -274,7 +274,13 @@ impl<'a> Factory<'a> {
         down: &BTreeSet<NodeId>,
     ) -> Result<Box<dyn Node>, OptionError> {
         let children = &node.children;
-        let (mut policy, rounds) = self.policy(tier, children, life)?;
+        let least = node.role.tier().map_or(1, |tier| self.plan.updates_min(tier));
+        let build = || {
+            let (mut policy, rounds) = self.policy(tier, children, life)?;
+            policy.require_updates(least);
+            Ok::<_, OptionError>((policy, rounds))
+        };
+        let (mut policy, rounds) = build()?;
         let has_barrier = rounds && !policy.commits_within_rounds();
         let (row, choice) = self.registry.folds.resolve(&tier.fold)?;
         let rule = (row.build)(&choice, self.registry)?;
@@ -332,7 +338,7 @@ impl<'a> Factory<'a> {
         let part = cut.map(|cut| cut.part(0, &self.init));
         let init = part.as_ref().unwrap_or(&self.init);
         if let Some(steps) = &self.plan.extension().policy_steps {
-            let unused = RESUMES.iter().map(|_| Ok(self.policy(tier, children, life)?.0));
+            let unused = RESUMES.iter().map(|_| Ok(build()?.0));
             policy =
                 Box::new(Observed::new(policy, unused.collect::<Result<_, OptionError>>()?, steps.clone()));
         }

@@ -33,12 +33,21 @@ impl Factory<'_> {
         let for_masks = tier.secure.map(|_| {
             (LEAST..children).find(|living| policy.updates(*living) >= LEAST).unwrap_or(children) as u64
         });
+        // Commits that are always smaller have drawn a warning, and a pause would not help them.
+        let least = node.role.tier().map(|tier| self.plan.updates_min(tier));
+        let least = least.filter(|least| {
+            (2..=policy.updates(children)).contains(least) && has_rounds && !policy.commits_within_rounds()
+        });
+        let clients_min =
+            least.and_then(|least| (least..=children).find(|living| policy.updates(*living) >= least));
         // A simulation knows by itself when no worker will return.
         let for_deployment = (self.is_deployed && node.parent.is_none()).then_some(1);
         let servers =
             node.children.iter().filter(|child| self.plan.nodes[child.index()].role != Role::Worker);
         Some(Quorum {
-            needed: minimum.max(for_masks).max(for_deployment)?,
+            needed: minimum.max(for_masks).max(for_deployment).or(least.and(Some(0)))?,
+            clients_min: clients_min.unwrap_or(0),
+            updates_min: least.unwrap_or(0),
             clusters: servers.map(|child| (*child, self.workers_below(*child))).collect(),
             reports_to: minimum.and(node.parent),
             // Discarding small cohorts would void the accounting of client sampling, and masked rounds decide for themselves.

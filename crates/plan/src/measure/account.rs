@@ -144,7 +144,7 @@ impl NodeTime {
 
 /// The key is nearly always there, and a look-up is cheaper than an entry.
 #[inline]
-fn add<K: Ord>(totals: &mut BTreeMap<K, u64>, key: K, amount: u64) {
+pub(super) fn add<K: Ord>(totals: &mut BTreeMap<K, u64>, key: K, amount: u64) {
     if let Some(total) = totals.get_mut(&key) {
         *total += amount;
     } else {
@@ -166,7 +166,17 @@ impl Account {
         let joules = Joules::new(plan);
         let (bytes_in, batches) = (zeros.clone(), zeros.clone());
         let (trains, presence) = (trains(plan), Presence::new(plan));
-        Self { nodes, bytes_in, batches, parts: zeros, trains, presence, joules, ..Self::default() }
+        Self {
+            nodes,
+            bytes_in,
+            batches,
+            parts: zeros,
+            trains,
+            presence,
+            joules,
+            activity: super::activity::Activity::new(plan),
+            ..Self::default()
+        }
     }
 
     /// Opens books that were saved again: works out what was not.
@@ -227,6 +237,7 @@ impl Account {
         prefetch(&self.bytes_in[node.index()]);
         prefetch(&self.batches[node.index()]);
         prefetch(&self.parts[node.index()]);
+        self.activity.clients.get(node.index()).into_iter().for_each(prefetch);
         self.joules.prefetch(node);
     }
 
@@ -301,6 +312,14 @@ impl Account {
         let link = if a.role == Role::Peer { (0, true) } else { (a.depth.max(b.depth), a.depth > b.depth) };
         add(&mut self.bytes, link, bytes);
         self.bytes_in[to.index()] += bytes;
+        self.carried(plan, now, from, to, bytes);
+    }
+
+    /// The time and the energy of a message, also of one that belongs to the transport and is not counted.
+    #[doc(hidden)]
+    #[inline]
+    pub fn carried(&mut self, plan: &Plan, now: Time, from: NodeId, to: NodeId, bytes: u64) {
+        let (a, b) = (&plan.nodes[from.index()], &plan.nodes[to.index()]);
         let sender = &mut self.nodes[from.index()];
         sender.settle(now);
         sender.awake = true;

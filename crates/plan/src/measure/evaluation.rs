@@ -342,7 +342,7 @@ impl<'a> Scorer<'a> {
         }
     }
 
-    fn name(&self, node: NodeId) -> String {
+    pub fn name(&self, node: NodeId) -> String {
         let site = self.learner.capabilities().scoring.and_then(|scoring| scoring.site_name(node));
         site.unwrap_or(self.plan.nodes[node.index()].name.as_str()).to_owned()
     }
@@ -389,6 +389,10 @@ impl<'a> Scorer<'a> {
             ..self.summary(version, &test)
         };
         let mut values = self.site_columns(&summary.sites);
+        let share = reports.len() as f64 / (reports.len() + summary.missing.len()) as f64;
+        if share < self.plan.extension().min_site_share.unwrap_or(1.0) {
+            values.insert(super::review::MISSING_SITES.to_owned(), summary.missing.len() as f64);
+        }
         // The worst site may be one that did not answer.
         for (metric, value) in summary
             .sites

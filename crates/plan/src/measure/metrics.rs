@@ -124,7 +124,11 @@ pub fn table() -> Table<Metric> {
         row("samples", "training samples seen so far", Metric::OfAll(&samples)),
         row("batches", "batches that each node has trained on", Metric::OfAll(&batches)),
         row("epochs", "local epochs completed by each node", Metric::OfAll(&epochs)),
-        row("staleness", "mean staleness of all updates committed so far", Metric::Computed(&staleness)),
+        row(
+            "staleness",
+            "mean staleness of the updates that the root has committed so far",
+            Metric::Computed(&staleness),
+        ),
         row("bytes", "bytes sent so far, in total and per point of accuracy", Metric::OfAll(&bytes)),
         row("energy", "joules of all hosts so far, idle included", Metric::OfAll(&energy)),
         row(
@@ -150,7 +154,7 @@ pub fn table() -> Table<Metric> {
         ),
         row(
             "wasted_work",
-            "fraction of the processed samples that reached no commit: late, dropped or still in flight",
+            "fraction of the processed samples that reached no commit: cancelled, dropped or still in flight",
             Metric::OfAll(&wasted_work),
         ),
         row("goodput", "committed samples per second", Metric::Computed(&goodput)),
@@ -239,8 +243,9 @@ fn participation(view: &MetricView<'_>) -> Values {
 }
 
 fn wasted_work(view: &MetricView<'_>) -> Values {
-    let Account { samples, samples_committed, .. } = view.account;
-    one("wasted_work", if *samples == 0 { 0.0 } else { 1.0 - *samples_committed as f64 / *samples as f64 })
+    let Account { samples, samples_committed, activity, .. } = view.account;
+    let processed = *samples as f64 + activity.cancelled_samples;
+    one("wasted_work", if processed == 0.0 { 0.0 } else { 1.0 - *samples_committed as f64 / processed })
 }
 
 /// Of several peers the mean.

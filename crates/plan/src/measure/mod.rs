@@ -16,10 +16,12 @@ pub mod metrics;
 #[doc(hidden)]
 pub mod objective;
 pub mod outcome;
+pub mod participation;
 pub mod presence;
 pub mod privacy;
 #[doc(hidden)]
 pub mod record;
+pub mod review;
 #[doc(hidden)]
 pub use crate::plan::score;
 #[doc(hidden)]

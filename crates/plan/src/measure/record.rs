@@ -9,11 +9,10 @@ use super::evaluation::{EvaluationSummary, THRESHOLD};
 use super::metrics::{Values, is_counter};
 use super::objective::{Objective, Task};
 use super::outcome::{Best, PrivacyTerms, Staleness, TimeSplit, numbers};
-use super::score::{BUILT_IN, Score};
+use super::participation::Participation;
+use super::review::{Evidence, Finding, FindingKind, MISSING_SITES, review};
 use crate::plan::{Plan, Target};
 use hcddl_domain::Version;
-use hcddl_domain::text::in_line;
-use hcddl_learn::data::readers::listed;
 use hcddl_protocol::node::end::End;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -35,7 +34,18 @@ pub struct RunRecord {
     pub model: SavedModel,
     #[serde(deserialize_with = "numbers")]
     pub counters: Values,
+    /// The texts of the findings. Releases before 0.6.0 stored only these.
     pub warnings: Vec<String>,
+    #[serde(default)]
+    pub findings: Vec<Finding>,
+    #[serde(default)]
+    pub participation: Participation,
+    /// The faults and injections that took effect in a complete run.
+    #[serde(default)]
+    pub applied: Vec<String>,
+    /// From the carrier, until the review takes it.
+    #[serde(skip)]
+    pub evidence: Evidence,
     pub unmeasured: Vec<Figure>,
     #[serde(default)]
     pub objective: Option<Objective>,
@@ -132,6 +142,10 @@ impl RunRecord {
             model: SavedModel { scores, ..SavedModel::default() },
             counters,
             warnings: Vec::new(),
+            findings: Vec::new(),
+            participation: Participation::default(),
+            applied: Vec::new(),
+            evidence: Evidence::default(),
             unmeasured: Vec::new(),
             objective: None,
             initial_score: None,
@@ -174,7 +188,12 @@ impl RunRecord {
     }
 
     /// Draws the conclusions from what a run has measured. Scores on the clients' training samples are never the objective.
-    pub fn conclude(&mut self, plan: &Plan, are_clients_tested: bool) {
+    pub fn conclude(
+        &mut self,
+        plan: &Plan,
+        are_clients_tested: bool,
+        classes: impl FnOnce() -> Option<usize>,
+    ) {
         let is_personal = plan.extension().is_personal;
         let generates_text = plan.data_abilities().is_tokenised
             && plan.learning.data.options.get("label").is_none_or(|label| label.is_null());
@@ -185,46 +204,37 @@ impl RunRecord {
         });
         self.target = plan.target();
         self.objective = plan.stated_objective().or(self.objective.take());
-        let scores = self.scores();
-        let is_exact = self.evaluation.as_ref().is_none_or(|details| !details.is_noisy);
-        let mut warnings = Vec::from_iter(
-            BUILT_IN
-                .iter()
-                .filter(|_| is_exact)
-                .filter_map(|score| score.out_of_range(*scores.get(score.name)?)),
-        );
-        if self.end.is_complete() && self.evaluation.as_ref().is_none_or(|details| !details.are_own_models) {
-            let measured = Vec::from_iter(scores.keys().filter(|name| !name.contains('[')));
-            let own = measured
-                .iter()
-                .find(|name| !Score::of(name).is_built_in())
-                .filter(|_| plan.learning.learner.is_some());
-            for (key, named) in
-                plan.named_metrics().iter().filter(|(_, named)| self.value(&named.metric).is_none())
-            {
-                let (name, measured) = (in_line(&named.metric), listed(&measured, 12));
-                warnings.push(format!("`{key}` names `{name}`, but the last evaluation has only {measured}"));
-            }
-            match (&self.objective, own) {
-                (None, Some(own)) => warnings.push(format!(
-                    "the run has no objective; say which way a metric is better, as in `evaluation.objective: {{maximize: {}}}`",
-                    in_line(own)
-                )),
-                (Some(_), _) if is_personal && plan.extension().objective.is_none() && !scores.contains_key("client_loss_mean") => warnings.push(
-                    "the score is that of the server's model, and leaves out the clients' personal models; a simulation scores \
-                     those with the metric `clients` and `partition.test_share`"
-                        .to_owned(),
-                ),
-                _ => {}
-            }
-        }
-        self.warnings.extend(warnings);
+        review(self, plan, classes);
     }
 
-    /// A doubt about the figures that only running has shown. A released summary carries these too.
-    pub fn warn(&mut self, text: String) {
+    pub fn add(&mut self, finding: Finding) {
+        if !self.warnings.contains(&finding.text) {
+            self.warnings.push(finding.text.clone());
+            self.findings.push(finding);
+        }
+    }
+
+    /// A finding that a released summary carries too.
+    pub fn warn(&mut self, kind: FindingKind, text: String) {
         self.evaluation.get_or_insert_default().warnings.push(text.clone());
-        self.warnings.push(text);
+        self.add(Finding::new(kind, text));
+    }
+
+    /// Stores warnings that were given before the run.
+    pub fn note_scenario(&mut self, warnings: impl IntoIterator<Item = String>) {
+        warnings.into_iter().for_each(|text| self.add(Finding::new(FindingKind::Scenario, text)));
+    }
+
+    /// The warnings without those.
+    pub fn new_warnings(&self) -> impl Iterator<Item = &String> {
+        let known = || self.findings.iter().filter(|finding| finding.kind == FindingKind::Scenario);
+        self.warnings.iter().filter(move |text| known().all(|finding| finding.text != **text))
+    }
+
+    /// Whether the scores lack sites that should have answered.
+    #[must_use]
+    pub fn is_partial(&self) -> bool {
+        self.value(MISSING_SITES).is_some()
     }
 
     /// The scores of the saved model, or else the last that there are.

@@ -68,6 +68,12 @@ pub struct Extension {
     pub dropout: Vec<f64>,
     /// For each tier.
     pub algorithms: Vec<Option<Algorithm>>,
+    /// For each tier, the updates that a commit needs for its aggregator's guarantee.
+    pub updates_min: Vec<usize>,
+    /// The first so many of the plan's injections come from `traces`.
+    pub traced_injections: usize,
+    /// `evaluation.min_site_share`.
+    pub min_site_share: Option<f64>,
 }
 
 /// What a policy does beyond its verdicts.
@@ -188,11 +194,20 @@ impl Plan {
         let needs = [
             self.deploy.settings.min_workers.map(|count| format!("`deploy.min_workers: {count}`")),
             is_secure.then(|| "secure aggregation".to_owned()),
+            node.role.tier().filter(|tier| self.updates_min(*tier) > 1).map(|tier| {
+                format!("`{}`, which needs {} clients", self.tiers[tier].fold.name, self.updates_min(tier))
+            }),
         ];
         match Vec::from_iter(needs.into_iter().flatten()).join(" and ") {
             needs if needs.is_empty() => format!("{} has no worker", node.name),
             needs => format!("{} has too few workers for {needs}", node.name),
         }
+    }
+
+    #[doc(hidden)]
+    #[must_use]
+    pub fn updates_min(&self, tier: usize) -> usize {
+        self.extension().updates_min.get(tier).copied().unwrap_or(1)
     }
 
     #[doc(hidden)]

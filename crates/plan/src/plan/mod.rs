@@ -416,7 +416,7 @@ pub struct Expect {
     pub virtual_time_s_max: Option<f64>,
     /// The run makes at least this many commits.
     pub commits_min: Option<u64>,
-    /// Mean staleness is at most this.
+    /// The mean staleness of every tier is at most this.
     pub staleness_mean_max: Option<f64>,
     /// Every update that was sent is in exactly one commit, dropped by the policy, or in flight at the end.
     pub no_lost_update: bool,

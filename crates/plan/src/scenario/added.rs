@@ -127,6 +127,9 @@ pub(super) struct EvaluationFile {
     pub keep: Keep,
     /// Early stopping: ends the run after so many evaluations without a new best on the validation set.
     pub patience: Option<u32>,
+    /// The share of the sites that must answer an evaluation, such as 0.8 where some device is always off. With fewer, the score is
+    /// partial and decides nothing. Default: 1.
+    pub min_site_share: Option<f64>,
     /// Chooses the decision threshold between two classes for this metric on the validation set. Default: a probability of 0.5.
     pub threshold: Option<ThresholdMetric>,
     /// Whether each peer's model, or each client's personal one, is saved in `own_models/`.

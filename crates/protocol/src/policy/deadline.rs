@@ -124,6 +124,10 @@ impl Policy for Deadline {
         true
     }
 
+    fn require_updates(&mut self, least: usize) {
+        self.minimum = self.minimum.max(least);
+    }
+
     fn quorum(&self) -> Option<(&'static str, usize)> {
         Some(("minimum", self.minimum))
     }

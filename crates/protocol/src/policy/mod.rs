@@ -190,6 +190,10 @@ pub trait Policy: Send {
     fn quorum(&self) -> Option<(&'static str, usize)> {
         None
     }
+    /// Learns that its aggregator needs so many updates, so that a timeout can wait for them.
+    fn require_updates(&mut self, least: usize) {
+        let _ = least;
+    }
     /// Whether it commits each update on arrival, although its clients work in rounds.
     fn commits_within_rounds(&self) -> bool {
         false
@@ -532,6 +536,9 @@ macro_rules! chooses_as {
         }
         fn updates(&self, children: usize) -> usize {
             self.$rounds.updates(children)
+        }
+        fn require_updates(&mut self, least: usize) {
+            self.$rounds.require_updates(least);
         }
         fn choose_by(&mut self, selector: Box<dyn crate::policy::select::Selector>) -> bool {
             self.$rounds.choose_by(selector)

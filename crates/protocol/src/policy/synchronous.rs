@@ -141,6 +141,8 @@ pub(super) struct Sync {
     options: SyncOptions,
     /// Who takes part; `None` for at random, each child as likely as the others.
     selector: Option<Box<dyn Selector>>,
+    /// The updates that its aggregator needs.
+    least: usize,
     state: Rounds,
 }
 
@@ -180,7 +182,7 @@ fn place(child: NodeId, view: &ServerView<'_>) -> usize {
 
 impl Sync {
     pub(super) fn new(options: SyncOptions) -> Self {
-        Self { options, selector: None, state: Rounds::default() }
+        Self { options, selector: None, least: 1, state: Rounds::default() }
     }
 
     fn load_selector(&mut self, saved: Option<&str>) -> Result<(), serde_json::Error> {
@@ -291,7 +293,7 @@ impl Sync {
         let state = &mut self.state;
         let possible = state.accepted.len() + state.waiting.len() + state.behind.len();
         let is_over = state.until.is_some_and(|until| view.now >= until);
-        let needed = if is_over { 1 } else { state.needed.min(possible) };
+        let needed = if is_over { 1 } else { state.needed }.max(self.least).min(possible);
         if state.folding || state.accepted.is_empty() || state.accepted.len() < needed {
             return Verdict::nothing();
         }
@@ -349,6 +351,10 @@ impl Policy for Sync {
         let selected = self.options.selected(children);
         let needed = self.options.wait_for.unwrap_or(selected.saturating_sub(self.options.backup));
         needed.clamp(1, selected.max(1))
+    }
+
+    fn require_updates(&mut self, least: usize) {
+        self.least = least;
     }
 
     fn choose_by(&mut self, selector: Box<dyn Selector>) -> bool {

@@ -3,7 +3,6 @@
 mod logs;
 mod scores;
 
-pub(crate) use logs::ALARM_EXCESS;
 #[doc(hidden)]
 pub use logs::History;
 pub use scores::Scores;

@@ -44,7 +44,9 @@ pub struct Diagnosis {
     pub cause: String,
     /// Of the critical path.
     pub share: f64,
-    /// How many times as fast the same commits are simulated if the cause takes no time.
+    #[serde(default)]
+    pub measure: Measure,
+    /// How many times as fast the run is simulated without the cause, by that measure.
     pub gain: Option<f64>,
     pub limit: Option<Limit>,
     /// The gain of removing each limit alone.
@@ -54,6 +56,20 @@ pub struct Diagnosis {
     #[serde(skip)]
     pub members: Vec<(String, String)>,
 }
+
+/// What a gain is about.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Measure {
+    /// The time of the same commits.
+    #[default]
+    Commits,
+    /// The time to the target, in a run that trains again. Without a gain, that was too costly.
+    Target,
+}
+
+/// For the target, devices become so many times as fast. Free ones would compute without end.
+pub const DEVICE_SPEED_UP: f64 = 10.0;
 
 /// The timeline and the critical path of a run, also of one in progress.
 #[must_use]
@@ -139,6 +155,7 @@ impl Diagnosis {
             kind: largest.0,
             cause: describe(timeline, largest.0, &ends, is_one_way && direction.1 != direction.2),
             share: seconds / time(path),
+            measure: Measure::Commits,
             gain: None,
             limit: None,
             gains: BTreeMap::new(),
@@ -189,6 +206,13 @@ fn names(timeline: &Timeline, nodes: &BTreeSet<usize>) -> String {
 
 impl fmt::Display for Diagnosis {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let is_target = self.measure == Measure::Target;
+        if is_target && self.kind == Kind::None {
+            return write!(
+                f,
+                "none found; the target came little sooner without any one cost that was tried"
+            );
+        }
         if let Some(gain) = self.gain.filter(|gain| *gain < GAIN_MIN) {
             if self.kind != Kind::None {
                 return write!(f, "unknown, since the only cause that this run tried gained nothing");
@@ -201,6 +225,14 @@ impl fmt::Display for Diagnosis {
         }
         write!(f, "{} ({:.0} % of the critical path)", self.cause, 100.0 * self.share)?;
         match self.gain {
+            None if is_target => write!(f, "; that delays the commits, but not necessarily the target")?,
+            Some(gain) if is_target && self.kind == Kind::Compute => write!(
+                f,
+                "; at {DEVICE_SPEED_UP} times that speed, the target comes {gain:.1} times as soon"
+            )?,
+            Some(gain) if is_target => {
+                write!(f, "; without that cost, the target comes {gain:.1} times as soon")?
+            }
             Some(gain) if gain >= 1000.0 => write!(f, "; without that cost, commits take almost no time")?,
             Some(gain) => write!(f, "; without that cost, commits come {gain:.1} times as fast")?,
             None => {}

@@ -22,7 +22,10 @@ pub(super) fn section(cx: &mut Cx<'_>) -> Option<Section> {
         .caveats(record.totals.commits)
         .iter()
         .for_each(|caveat| section.text(format!("Note: {caveat}.")));
-    scores::doubts(record).iter().for_each(|doubt| section.text(format!("Warning: {doubt}.")));
+    scores::doubts(record)
+        .iter()
+        .filter(|doubt| !record.warnings.contains(doubt))
+        .for_each(|doubt| section.text(format!("Warning: {doubt}.")));
     let matrix = |caption: &str, counts: &[Vec<u64>]| scores::confusion(caption, &evaluation.classes, counts);
     let mut grids = vec![
         scores::planted(record),

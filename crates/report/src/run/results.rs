@@ -105,6 +105,23 @@ fn facts(cx: &Cx<'_>) -> Vec<(String, String)> {
     let staleness =
         format!("{:.2} on average, 99 % at most {}, largest {}", stale.mean, stale.p99, stale.max);
     say("staleness", known(cx.record.measured(Figure::Staleness, staleness)));
+    for tier in &record.participation.tiers {
+        let (stale, work) = (tier.staleness, tier.work);
+        say(
+            &format!("{} tier", tier.name),
+            format!(
+                "{} of {} clients contributed {} updates, with a staleness of {:.2} on average and at most {}; {} dropped, {} rejected, {} cancelled",
+                tier.contributors,
+                tier.clients,
+                work.contributions,
+                stale.mean,
+                stale.max,
+                work.dropped,
+                work.rejected,
+                work.cancelled
+            ),
+        );
+    }
     let dropped: u64 = record.totals.dropped_updates.values().sum();
     if dropped + record.totals.lost_updates > 0 {
         let lost = cx

@@ -13,7 +13,7 @@ use hcddl_plan::measure::ledger::Cohorts;
 use hcddl_plan::plan::{NodePlan, Plan, Role};
 use hcddl_protocol::node::evaluation::Notice;
 use hcddl_protocol::node::job::JobSpec;
-use hcddl_protocol::node::kinds::{ACK, UPDATE};
+use hcddl_protocol::node::kinds::{ACK, ASSIGN, UPDATE};
 use hcddl_protocol::node::work::{Outcome, Train, Trained};
 use hcddl_protocol::node::{Action, Actions, Commit, Cx, Event, Node, NodeState, Pause, Purpose, Reason};
 use std::collections::{BTreeMap, BTreeSet};
@@ -112,8 +112,8 @@ pub struct Core<'a, R> {
     /// The largest sequence number of an update that was counted as sent, by directed pair: what is sent again because
     /// it may have got lost is one update all the same.
     pub counted: BTreeMap<(NodeId, NodeId), u64>,
-    /// Unless a scenario asks for them, a deployment's acknowledgements belong to the transport, as its heartbeats do.
-    pub counts_acks: bool,
+    /// Unless a scenario asks for them, acknowledgements belong to the transport, as its heartbeats do.
+    counts_acks: bool,
     pub tracer: Option<Box<Tracer<'a>>>,
     /// One buffer serves all events.
     effects: Actions,
@@ -132,7 +132,7 @@ impl<'a, R: Runner> Core<'a, R> {
             tools: Arc::new(tools),
             account,
             counted,
-            counts_acks: true,
+            counts_acks: plan.network.reliable,
             tracer: Tracer::new(plan),
             effects,
             servers: BTreeMap::new(),
@@ -203,7 +203,7 @@ impl<'a, R: Runner> Core<'a, R> {
 
     fn sent(&mut self, now: Time, from: NodeId, to: NodeId, message: &Message) {
         if !self.counts_acks && message.kind == ACK {
-            return;
+            return self.account.carried(self.plan, now, from, to, message.bytes());
         }
         if let Some(tracer) = &self.tracer {
             tracer.sent("send", now, (from, to), message);
@@ -214,6 +214,8 @@ impl<'a, R: Runner> Core<'a, R> {
                 message.sequence > std::mem::replace(counted, message.sequence.max(*counted))
             };
             self.account.updates_sent += u64::from(is_new);
+        } else if message.kind == ASSIGN {
+            self.account.activity.give_work(now, to);
         }
         self.account.sent(self.plan, now, from, to, message.bytes());
     }
@@ -344,7 +346,10 @@ pub trait Carrier<'a> {
                 Action::SetTimer { after, token } => self.set_timer(now, node, after, token),
                 Action::ClearTimer(token) => self.clear_timer(node, token),
                 Action::Commit(commit) => return Some(commit),
-                Action::Dropped { why, .. } => self.core().account.dropped(why),
+                Action::Dropped { from, why } => {
+                    self.core().account.dropped(why);
+                    self.core().account.activity.drop_update(from, why);
+                }
                 Action::Noticed { from, what } => {
                     let core = self.core();
                     let (from, to) = (core.name(from), core.name(node));
@@ -369,6 +374,10 @@ pub trait Carrier<'a> {
 
     #[inline]
     fn begin_job(&mut self, now: Time, node: NodeId, job: JobId, mut work: JobSpec) {
+        // A relayed model does not come from the server.
+        if work.training().is_some() {
+            self.core().account.activity.give_work(now, node);
+        }
         self.core().record_job(node, &mut work);
         self.core().account.job_started(now, node);
         self.start_job(now, node, job, work);

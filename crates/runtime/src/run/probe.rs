@@ -101,6 +101,8 @@ pub struct ProbeState {
     unfinished: Vec<Unfinished>,
     #[serde(default)]
     timer: due::Timer,
+    #[serde(default)]
+    pub course: hcddl_plan::measure::review::Course,
 }
 
 /// See the module.
@@ -124,6 +126,8 @@ pub struct Probe<'a> {
     pub may_overshoot: bool,
     /// Whether the root's node decides what is evaluated, and its sites compute it.
     pub asks_sites: bool,
+    /// Whether it repeats a deployment, and so has only the reports that that had.
+    pub follows_deployment: bool,
     /// Real nanoseconds of the evaluations on central samples.
     computed: Arc<AtomicU64>,
     running: VecDeque<Evaluation>,
@@ -191,6 +195,7 @@ impl<'a> Probe<'a> {
             schedule: plan.evaluation_schedule(tools.learner.params_len()),
             target: plan.target(),
             may_overshoot: true,
+            follows_deployment: false,
             asks_sites: plan.extension().asks_sites,
             computed: Arc::default(),
             own_reports: Vec::new(),

@@ -113,6 +113,20 @@ impl<'a> Tracer<'a> {
         node_event!("hcddl::job", DEBUG, self.name(node), now, kind = %kind, "begin");
     }
 
+    /// Also for a job that a crash has ended.
+    pub fn cancel(&mut self, now: Time, node: NodeId, job: JobId) {
+        let (start, kind) = self.jobs.remove(&(node, job)).unzip();
+        node_event!(
+            "hcddl::job",
+            DEBUG,
+            self.name(node),
+            now,
+            kind = kind.map(display),
+            start_s = start.map(Time::seconds),
+            "cancel"
+        );
+    }
+
     /// Messages are traced where they are counted.
     #[cold]
     pub fn actions(&mut self, now: Time, node: NodeId, effects: &[Action]) {
@@ -120,18 +134,7 @@ impl<'a> Tracer<'a> {
             match effect {
                 Action::Run { job, work } => self.begin(now, node, *job, work.label()),
                 Action::Evaluate { job, .. } => self.begin(now, node, *job, Evaluate::LABEL),
-                Action::Cancel { job, keep_partial: None } => {
-                    let (start, kind) = self.jobs.remove(&(node, *job)).unzip();
-                    node_event!(
-                        "hcddl::job",
-                        DEBUG,
-                        self.name(node),
-                        now,
-                        kind = kind.map(display),
-                        start_s = start.map(Time::seconds),
-                        "cancel"
-                    );
-                }
+                Action::Cancel { job, keep_partial: None } => self.cancel(now, node, *job),
                 Action::Commit(commit) => self.commit(now, node, commit),
                 _ => {}
             }

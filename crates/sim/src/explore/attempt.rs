@@ -4,7 +4,7 @@ use super::journal::Journal;
 use super::judge::Judge;
 use super::laws::{Breach, World};
 use crate::many::{Panic, caught};
-use crate::sim::run_directed;
+use crate::sim::record_directed;
 use hcddl_domain::{Span, Time};
 use hcddl_learn::Learner;
 use hcddl_plan::measure::outcome::{RunnerKind, SimOptions, Summary};
@@ -68,7 +68,7 @@ impl Setup<'_> {
     /// # Errors
     /// [`RunError`] when the run cannot be made at all.
     pub fn attempt(&self, director: &mut dyn Director, stops: bool) -> Result<Attempt, RunError> {
-        self.attempt_with(director, stops, None)
+        Ok(self.attempt_with(director, stops, None)?.0)
     }
 
     pub(super) fn attempt_with(
@@ -76,7 +76,7 @@ impl Setup<'_> {
         director: &mut dyn Director,
         stops: bool,
         journal: Option<&mut Journal>,
-    ) -> Result<Attempt, RunError> {
+    ) -> Result<(Attempt, Option<RunRecord>), RunError> {
         let world = World { plan: self.plan, registry: self.registry };
         let stop = Arc::new(AtomicBool::new(false));
         let interrupt = Arc::clone(&self.interrupt);
@@ -85,20 +85,21 @@ impl Setup<'_> {
         let options = SimOptions { threads: 1, runner: RunnerKind::Direct, ..SimOptions::default() };
         let run = || {
             let learner = Arc::clone(&self.learner);
-            run_directed(self.plan, self.registry, learner, &options, &mut judge, director, stop)
+            record_directed(self.plan, self.registry, learner, &options, &mut judge, director, stop)
         };
         // A policy that panics has broken a law like any other.
         let result = caught(run);
         judge.read_journal();
-        let summary = match result {
-            Ok(result) => Some(result?.summary),
+        let record = match result {
+            Ok(result) => Some(result?.record),
             Err(Panic(text)) => {
                 judge.note(NO_PANIC, text);
                 None
             }
         };
+        let summary = record.as_ref().map(RunRecord::summary);
         let breach = judge.verdict(summary.as_ref());
-        Ok(Attempt { summary, breach })
+        Ok((Attempt { summary, breach }, record))
     }
 
     /// Plays a schedule.

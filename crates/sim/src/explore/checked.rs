@@ -6,12 +6,13 @@ use super::laws::{Breach, World};
 use super::{Reach, Variation, story};
 use hcddl_domain::quiet::QuietPanics;
 use hcddl_domain::{Span, Time};
-use hcddl_plan::measure::outcome::Summary;
+use hcddl_plan::measure::record::RunRecord;
+use hcddl_plan::measure::review::{Finding, Unfired};
 use hcddl_plan::plan::schedule::Schedule;
 use hcddl_plan::plan::{Plan, StopPlan};
 use hcddl_runtime::run::RunError;
 use hcddl_runtime::run::rules::director::{Director, ScheduleDirector};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 /// The name under which a failed expectation is reported.
@@ -31,9 +32,27 @@ const TURNS_TO_CONFIRM: u64 = 20;
 pub struct Remarks {
     pub warnings: BTreeSet<String>,
     pub first_timer: Option<Span>,
+    /// Those of the first run, which is the scenario's own.
+    pub findings: Option<Vec<Finding>>,
+    pub unfired: Unfired,
+    /// By the name of the tier.
+    pub staleness_max: BTreeMap<String, u64>,
 }
 
-type Failures<'a> = &'a (dyn Fn(&Summary) -> Vec<String> + Sync);
+impl Remarks {
+    fn add_run(&mut self, record: &RunRecord) {
+        self.findings.get_or_insert_with(|| record.findings.clone());
+        if record.end.is_complete() {
+            self.unfired.add_run(&record.findings);
+        }
+        for tier in &record.participation.tiers {
+            let largest = self.staleness_max.entry(tier.name.clone()).or_default();
+            *largest = tier.staleness.max.max(*largest);
+        }
+    }
+}
+
+type Failures<'a> = &'a (dyn Fn(&RunRecord) -> Vec<String> + Sync);
 
 /// A [`Setup`] with expectations.
 #[derive(Clone)]
@@ -92,7 +111,13 @@ impl<'a> Checked<'a> {
         let _quiet = QuietPanics::begin();
         match self.failures {
             Some(_) => self.test(director, true, &mut Journal::default()),
-            None => self.setup.attempt(director, true),
+            None => {
+                let (attempt, record) = self.setup.attempt_with(director, true, None)?;
+                if let Some(record) = record {
+                    self.remarks().add_run(&record);
+                }
+                Ok(attempt)
+            }
         }
     }
 
@@ -153,20 +178,24 @@ impl<'a> Checked<'a> {
     ) -> Result<Attempt, RunError> {
         let mut director = Recording::new(Box::new(director));
         let plan = self.plan(journal);
-        let mut attempt =
+        let (mut attempt, record) =
             Setup { plan: &plan, ..self.setup.clone() }.attempt_with(&mut director, stops, Some(journal))?;
         self.remarks().first_timer = journal.first_timer;
         self.remarks().warnings.append(&mut journal.warnings);
-        let Some((summary, record)) = attempt.summary.as_ref().zip(attempt.record()) else {
+        let Some((summary, record)) = attempt.summary.as_ref().zip(record) else {
             return Ok(attempt);
         };
+        // An enumerated order has other times than the scenario.
+        if self.variation != Some(Variation::Order) {
+            self.remarks().add_run(&record);
+        }
         // One more nanosecond: the decisions up to this time are kept, and seconds are rounded.
         let at = Time::ZERO + Span::from_seconds(record.time_s.unwrap_or(0.0)) + Span(1);
         let breach = |law, what| Breach { law, what, at, commits: summary.commits, events: summary.events };
         let is_whole = attempt.breach.is_none() && record.end != hcddl_protocol::node::end::End::Interrupted;
         if let Some(failures) = self.failures.filter(|_| is_whole && self.variation != Some(Variation::Order))
         {
-            let failed = failures(summary);
+            let failed = failures(&record);
             attempt.breach = (!failed.is_empty()).then(|| breach(EXPECT, failed.join("; ")));
         }
         // An exception is the cause of whatever else went wrong.

@@ -95,7 +95,7 @@ impl<'a> Judge<'a> {
                 Reason::Stalled(why) => self.note("goes on", why.clone()),
                 // What was cut off shows nothing at its end.
                 Reason::Interrupted => {}
-                _ => match hcddl_plan::verdict::kept_alive_by_timers(&record) {
+                _ => match hcddl_plan::measure::review::kept_alive_by_timers(&record) {
                     Some(why) => self.note("goes on", why),
                     None => self.ask(|law| law.end(summary)),
                 },
@@ -158,6 +158,10 @@ impl Observer for Judge<'_> {
                 Action::Commit(commit) => {
                     self.commits += u64::from(self.world.is_root(node));
                     self.ask(|law| law.commit(at, commit));
+                }
+                // Released Python tests count on this failure, and released Rust tests on passing.
+                Action::Warn(warning) if self.world.registry.host.is_some() => {
+                    self.note("valid", format!("the policy {warning}"))
                 }
                 Action::Warn(warning) => {
                     if let Some(journal) = &mut self.journal {

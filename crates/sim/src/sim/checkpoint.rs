@@ -64,6 +64,8 @@ struct SavedJob {
     job: JobId,
     started: Time,
     duration: Span,
+    #[serde(default)]
+    steps: u64,
     label: String,
     outcome: Outcome,
     shared: bool,
@@ -87,6 +89,7 @@ impl<R: Runner> Conductor<'_, R> {
 
     /// Everything between two events.
     pub(super) async fn snapshot(&mut self) -> Result<Checkpoint, RunError> {
+        self.rules.note_applied(&mut self.core.account.activity);
         let waits = !(self.has_long_jobs && self.probe.can_postpone());
         self.probe.collect(&mut self.pool, self.observer, waits);
         let mut nodes = Vec::with_capacity(self.plan.nodes.len());
@@ -151,6 +154,7 @@ impl<R: Runner> Conductor<'_, R> {
                 job: job.job,
                 started: job.started,
                 duration: job.duration,
+                steps: job.steps,
                 label: job.label.to_string(),
                 outcome,
                 shared: job.shared,
@@ -232,6 +236,7 @@ impl<R: Runner> Conductor<'_, R> {
                 node: saved.node,
                 job: saved.job,
                 started: saved.started,
+                steps: saved.steps,
                 duration: saved.duration,
                 label: saved.label.into(),
                 result: saved.unfinished.map_or(Promise::Ready(saved.outcome), |work| {

@@ -36,7 +36,6 @@ pub(super) struct Conductor<'a, R: Runner> {
     pub plan: &'a Plan,
     pub core: Core<'a, R>,
     pub network: ModelledNetwork<'a>,
-    pub(super) weights: super::weights::WeightCheck,
     pub compute: Compute<'a>,
     pub heap: Heap,
     pub pool: Pool,

@@ -78,6 +78,7 @@ impl<R: Runner> Conductor<'_, R> {
             self.probe.collect(&mut self.pool, self.observer, true);
         }
         let (tools, label) = (Arc::clone(&self.core.tools), work.label().into());
+        let steps = work.training().map_or(0, |train| train.steps);
         let counter = Open { count: Arc::default(), assigned };
         let open = Some(Box::new(counter.clone()));
         let result = match self.abandons_jobs.then(|| LongWork::of(&work)).flatten() {
@@ -91,6 +92,7 @@ impl<R: Runner> Conductor<'_, R> {
             job,
             started: self.now,
             duration,
+            steps,
             label,
             result,
             shared: false,

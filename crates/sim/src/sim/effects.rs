@@ -60,7 +60,7 @@ impl<'a, R: Runner> Carrier<'a> for Conductor<'a, R> {
         if self.is_counted(node, &work) {
             return self.start_counted(node, job, work);
         }
-        let label = work.label().into();
+        let (label, steps) = (work.label().into(), work.training().map_or(0, |train| train.steps));
         let took = self.compute.duration(now, node, job, &work, &mut self.rules);
         let duration = took.duration.unwrap_or_default();
         self.core.account.set_clock(now, node, took.clock);
@@ -69,7 +69,7 @@ impl<'a, R: Runner> Carrier<'a> for Conductor<'a, R> {
         let shared = !real && !took.recorded && self.compute.is_crowded(node);
         let memory = shared && self.compute.waits_for_memory(node, &work);
         let result = self.begin(node, work, key, real);
-        self.jobs.insert(Job { node, job, started: now, duration, label, result, shared, open: None });
+        self.jobs.insert(Job { node, job, started: now, duration, steps, label, result, shared, open: None });
         if shared {
             self.compute.start_shared(now, node, duration, key, memory);
         } else if !real {
@@ -88,6 +88,7 @@ impl<'a, R: Runner> Carrier<'a> for Conductor<'a, R> {
         }
         self.core.account.job_ended(now, node);
         let Some(train) = keep_partial else {
+            self.count_cancelled(&entry);
             return self.show_job(&entry);
         };
         let elapsed = now.since(entry.started);
@@ -111,7 +112,7 @@ impl<'a, R: Runner> Carrier<'a> for Conductor<'a, R> {
         let result = self.begin(node, Work::Train(partial).into(), key, false);
         let label = entry.label;
         let started = entry.started;
-        let job_entry = Job { node, job, started, duration, label, result, shared: false, open: None };
+        let job_entry = Job { node, job, started, duration, steps, label, result, shared: false, open: None };
         self.jobs.insert(job_entry);
         self.core.account.job_started(now, node);
         self.heap.push(started + duration, Pending::JobDone { node, job, key });
@@ -154,7 +155,7 @@ impl<'a, R: Runner> Carrier<'a> for Conductor<'a, R> {
         if let Some(gate) = &mut self.gate {
             gate.commits(node, &commit);
         }
-        self.weights.commit(self.plan, node, &commit);
+        self.core.account.activity.commit(self.plan, node, &commit);
         let top = self.core.is_top(node);
         let bytes_in = self.core.account.committed(node, &commit, top, self.plan.peers.is_none());
         if top {
@@ -205,6 +206,22 @@ impl<'a, R: Runner> Carrier<'a> for Conductor<'a, R> {
 }
 
 impl<R: Runner> Conductor<'_, R> {
+    /// Enters the steps that a job had finished when it was cancelled or lost.
+    pub(super) fn count_cancelled(&mut self, job: &Job) {
+        let share = u128::from(self.now.since(job.started).0.min(job.duration.0));
+        // The duration of an open job is at most that of its first step.
+        let steps = if job.open.is_some() {
+            0
+        } else {
+            u128::from(job.steps) * share / u128::from(job.duration.0.max(1))
+        };
+        let learner = &self.core.tools.learner;
+        let (samples, batch) = (learner.shard_len(job.node), learner.batch_of(job.node));
+        // The last batch of an epoch may be smaller.
+        let batch = (samples as f64 / learner.batches_per_epoch(job.node).max(1) as f64).min(batch as f64);
+        self.core.account.activity.cancel(job.node, steps as u64, batch);
+    }
+
     /// Starts the real computation behind a job.
     fn begin(&mut self, node: NodeId, work: JobSpec, key: u64, real: bool) -> Promise {
         if real {

@@ -20,6 +20,7 @@ impl<R: Runner> Conductor<'_, R> {
         let event = &plan.faults.events[index as usize];
         self.trace.push(&[self.now.0, u64::from(index) | (7 << 32), 0, 0]);
         tracing::info!(target: "hcddl::node", time_s = self.now.seconds(), key = %format!("faults.events.{index}"), "fault");
+        self.core.account.activity.faults.insert(index, self.now);
         self.show_fault(&event.fault);
         match &event.fault {
             Fault::Crash(node) => {
@@ -64,6 +65,12 @@ impl<R: Runner> Conductor<'_, R> {
         self.core.account.set_down(self.now, node, true);
         for key in self.jobs.of(node) {
             let Some(job) = self.jobs.remove(key) else { continue };
+            if job.steps > 0 {
+                self.count_cancelled(&job);
+            }
+            if let Some(tracer) = &mut self.core.tracer {
+                tracer.cancel(self.now, node, job.job);
+            }
             self.show_job(&job);
             if job.shared {
                 self.compute.cancel_shared(self.now, key);

@@ -12,6 +12,8 @@ pub(super) struct Job {
     pub job: JobId,
     pub started: Time,
     pub duration: Span,
+    /// Of a training job; 0 of any other.
+    pub steps: u64,
     pub label: Cow<'static, str>,
     pub result: Promise,
     pub shared: bool,

@@ -29,6 +29,6 @@ mod silence;
 mod snapshots;
 mod stalls;
 mod traces;
-mod weights;
 
+pub(crate) use run::record_directed;
 pub use run::{Ended, Imposed, Parts, RunResult, Simulated, Start, record, run, run_directed, run_imposed};

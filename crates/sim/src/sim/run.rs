@@ -20,6 +20,7 @@ use hcddl_plan::measure::evaluation::{EvaluationSummary, untested};
 use hcddl_plan::measure::outcome::{Clock, Observer, SimOptions, Summary};
 use hcddl_plan::measure::privacy;
 use hcddl_plan::measure::record::{RunRecord, Totals, decode_end};
+use hcddl_plan::measure::review::{Evidence, FindingKind};
 use hcddl_plan::plan::{Fault, Plan};
 use hcddl_plan::registry::Registry;
 use hcddl_protocol::node::kinds::UPDATE;
@@ -120,11 +121,23 @@ pub fn run_directed(
     director: &mut dyn Director,
     interrupt: Arc<AtomicBool>,
 ) -> Result<RunResult, RunError> {
+    record_directed(plan, registry, learner, options, observer, director, interrupt).map(RunResult::from)
+}
+
+pub(crate) fn record_directed(
+    plan: &Plan,
+    registry: &Registry,
+    learner: Arc<dyn Learner>,
+    options: &SimOptions,
+    observer: &mut dyn Observer,
+    director: &mut dyn Director,
+    interrupt: Arc<AtomicBool>,
+) -> Result<Simulated, RunError> {
     let learner = &learner;
     // The cast lets it live as long as the other parts do.
     let director = Some(director as &mut dyn Director);
     let parts = Parts { plan, registry, learner, options, observer, director, interrupt };
-    to_the_end(carry(parts, Start::New, Imposed::default())?).map(RunResult::from)
+    to_the_end(carry(parts, Start::New, Imposed::default())?)
 }
 
 /// Runs a plan as a real run of it went: in its order until some point, or with its durations, or both. The second value
@@ -155,7 +168,7 @@ fn carry(parts: Parts<'_>, start: Start, imposed: Imposed) -> Result<(Ended, Kep
     if let Ended::Result(result) = &mut ended {
         let are_clients_tested =
             plan.extension().is_personal && untested(plan, learner.as_ref()).len() < plan.learning.shards;
-        result.record.conclude(plan, are_clients_tested);
+        result.record.conclude(plan, are_clients_tested, || learner.classes());
     }
     Ok((ended, kept))
 }
@@ -226,12 +239,17 @@ async fn drive(
     conductor.gate = imposed.order.map(OrderGate::new);
     if conductor.gate.is_some() {
         conductor.rules.keep_order();
+        conductor.probe.follows_deployment = true;
         conductor.probe.may_overshoot = conductor.plan.peers.is_none();
     }
     match start {
         Start::New => conductor.begin_run(&init).await?,
         Start::Checkpoint(checkpoint) => conductor.resume(*checkpoint).await?,
-        Start::Elsewhere { from, changed } => conductor.resume_elsewhere(*from, &changed).await?,
+        Start::Elsewhere { from, changed } => {
+            conductor.resume_elsewhere(*from, &changed).await?;
+            // Its tiers and faults were those of another plan.
+            conductor.core.account.activity = Default::default();
+        }
     }
     conductor.show_snapshot();
     conductor.conduct().await?;
@@ -285,7 +303,6 @@ impl<'a, R: Runner> Conductor<'a, R> {
         Ok(Self {
             plan,
             network: ModelledNetwork::new(plan),
-            weights: super::weights::WeightCheck::new(plan),
             compute: Compute::new(plan, learner.as_ref(), &tools.codecs),
             heap: Heap::with_capacity(plan.nodes.len() + 1),
             groups: Groups::new(pool.threads()),
@@ -448,13 +465,13 @@ impl<'a, R: Runner> Conductor<'a, R> {
             best: self.probe.state.best.as_ref().map(|(best, _)| best.clone()),
             ..RunRecord::new(end, metrics, totals)
         };
-        self.compute
-            .uncounted(self.core.tools.learner.as_ref())
-            .into_iter()
-            .chain(self.core.account.activity.warnings.clone())
-            .chain(self.weights.warnings(self.plan))
-            .chain(hcddl_plan::verdict::kept_alive_by_timers(&record))
-            .for_each(|text| record.warn(text));
+        if let Some(text) = self.compute.uncounted(self.core.tools.learner.as_ref()) {
+            record.warn(FindingKind::UserCode, text);
+        }
+        let mut activity = std::mem::take(&mut self.core.account.activity);
+        self.rules.note_applied(&mut activity);
+        let course = std::mem::take(&mut self.probe.state.course);
+        record.evidence = Evidence { activity, course, lost: self.down.iter().copied().collect() };
         // Jobs after the last evaluation count too.
         if let Some(nodes) = privacy::counted(self.plan, self.core.tools.learner.as_ref(), &self.core.account)
             && let Some(epsilon) = privacy::largest(self.plan, nodes.iter().copied())

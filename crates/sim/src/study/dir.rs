@@ -38,6 +38,8 @@ pub mod file {
     pub const TRAFFIC: &str = "traffic.csv";
     /// Updates by run and contributor.
     pub const PARTICIPATION: &str = "participation.csv";
+    /// What the review of each run has found.
+    pub const FINDINGS: &str = "findings.csv";
     /// Real seconds of each run.
     pub const WALL: &str = "wall.csv";
     /// Classes of the test samples, where they were asked for.

@@ -14,7 +14,8 @@ use std::path::{Path, PathBuf};
 
 const FOLDER: &str = ".growing";
 const JOURNAL: &str = "journal.json";
-const TABLES: [&str; 7] = [
+const TABLES: [&str; 8] = [
+    file::FINDINGS,
     file::RUNS,
     file::CURVES,
     file::STALENESS,

@@ -11,7 +11,7 @@ use hcddl_plan::measure::outcome::TimeSplit;
 use hcddl_plan::measure::record::Figure;
 use hcddl_runtime::record::cell::escape;
 use hcddl_runtime::record::table::seconds;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 /// A table that replaces the old one when it is whole.
@@ -95,6 +95,25 @@ const UNMEASURED: [&str; 6] = [
 #[doc(hidden)]
 pub const OBJECTIVE: [&str; 3] = ["result.objective", "result.better", "result.score"];
 
+/// The columns of runs.csv for each tier, such as `result.local.staleness_max`, with their values.
+fn tier_cells(entry: &Entry) -> BTreeMap<String, String> {
+    let mut cells = BTreeMap::new();
+    for tier in entry.record.iter().flat_map(|record| &record.participation.tiers) {
+        for (name, value) in [
+            ("staleness_mean", tier.staleness.mean),
+            ("staleness_max", tier.staleness.max as f64),
+            ("contributors", tier.contributors as f64),
+            ("contributions", tier.work.contributions as f64),
+            ("dropped", tier.work.dropped as f64),
+            ("rejected", tier.work.rejected as f64),
+            ("cancelled", tier.work.cancelled as f64),
+        ] {
+            cells.insert(format!("result.{}.{name}", tier.name), value.to_string());
+        }
+    }
+    cells
+}
+
 /// Columns of curves.csv.
 pub(super) const CURVES: [&str; 9] =
     ["run", "version", "virtual_time_s", "updates", "bytes", "energy_j", "accuracy", "loss", "reward"];
@@ -106,10 +125,11 @@ pub(super) const CURVES: [&str; 9] =
 pub fn write(dir: &StudyDir) -> Result<(), StudyError> {
     let (path, json) = (dir.path(), &dir.json);
     let axes = json.axes.iter().map(|axis| axis.name.as_str());
-    let mut measured = BTreeSet::new();
+    let (mut measured, mut of_tiers) = (BTreeSet::new(), BTreeSet::new());
     let (mut objectives, mut further) = (Objectives::default(), BTreeSet::new());
     dir.entries(|entry| {
         objectives.add(entry.finished.run / json.runs_of_setting(), &entry);
+        of_tiers.extend(tier_cells(&entry).into_keys());
         further.extend(entry.curves.into_keys());
         let finished = entry.finished;
         measured.extend(finished.privacy_cells().into_keys());
@@ -125,6 +145,7 @@ pub fn write(dir: &StudyDir) -> Result<(), StudyError> {
     let columns: Vec<&str> = columns
         .chain(measured.iter().chain(&tuned).map(String::as_str))
         .chain([super::cost::Cost::WanBytes.column()])
+        .chain(of_tiers.iter().map(String::as_str))
         .chain(OBJECTIVE)
         .collect();
     let objective = objectives.common();
@@ -137,6 +158,7 @@ pub fn write(dir: &StudyDir) -> Result<(), StudyError> {
     let mut staleness = Csv::create(path, file::STALENESS, &["run", "node", "staleness", "count"])?;
     let mut traffic = Csv::create(path, file::TRAFFIC, &["run", "tier", "bytes"])?;
     let mut participation = Csv::create(path, file::PARTICIPATION, &["run", "node", "contributions"])?;
+    let mut findings = Csv::create(path, file::FINDINGS, &["run", "kind", "subject", "text"])?;
     let mut wall = Csv::create(path, file::WALL, &["run", "wall_time_s"])?;
     let kept = |name| Csv::create(path, name, &["run", "predictions"]);
     let mut predictions = json.predictions.then(|| kept(file::PREDICTIONS)).transpose()?;
@@ -158,11 +180,13 @@ pub fn write(dir: &StudyDir) -> Result<(), StudyError> {
             let score = entry.record.as_ref().and_then(|record| record.value(&objective.metric));
             [objective.metric.clone(), objective.better.word().to_owned(), number(score)]
         });
+        let mut by_tier = tier_cells(&entry);
         runs.row(
             fixed
                 .chain(measured.iter().map(cell))
                 .chain(chosen)
                 .chain([number(entry.wan_bytes_to(json.target_accuracy))])
+                .chain(of_tiers.iter().map(|column| by_tier.remove(column).unwrap_or_default()))
                 .chain(judged.unwrap_or_default()),
         )?;
         for (at, point) in finished.curve.iter().enumerate() {
@@ -180,13 +204,17 @@ pub fn write(dir: &StudyDir) -> Result<(), StudyError> {
         for (node, count) in &finished.participation {
             participation.row([run.clone(), node.clone(), count.to_string()])?;
         }
+        for finding in entry.record.iter().flat_map(|record| &record.findings) {
+            let kind = serde_json::json!(finding.kind).as_str().unwrap_or_default().to_owned();
+            findings.row([run.clone(), kind, finding.subject.clone(), finding.text.clone()])?;
+        }
         wall.row([run.clone(), finished.wall_time_s.to_string()])?;
         if let (Some(csv), Some(predicted)) = (&mut predictions, entry.finished.predictions) {
             csv.row([run, predicted])?;
         }
         Ok(())
     })?;
-    [runs, curves, staleness, traffic, participation, wall].into_iter().try_for_each(Csv::close)?;
+    [runs, curves, staleness, traffic, participation, findings, wall].into_iter().try_for_each(Csv::close)?;
     predictions.map_or(Ok(()), Csv::close)
 }
 

@@ -4,8 +4,10 @@ use super::entry::{Curves, Entry};
 use super::live::LiveRun;
 use super::outcome::{Counted, Finished, Point, ended, slim};
 use hcddl_domain::{NodeId, Time, Version};
+use hcddl_plan::measure::metrics::is_counter;
 use hcddl_plan::measure::outcome::{CommitRow, EvaluationRow, Observer, Progress, TimelineSpan};
 use hcddl_plan::measure::record::RunRecord;
+use hcddl_plan::measure::review::MISSING_SITES;
 use hcddl_plan::measure::snapshot::{NextFrame, Snapshot};
 use hcddl_plan::plan::{Fault, Plan};
 use std::collections::BTreeMap;
@@ -38,7 +40,11 @@ impl Observer for Watch {
         if let Some(live) = &mut self.live {
             live.rows.push(row.clone());
         }
-        let value = |name: &str| row.values.get(name).copied().filter(|value| value.is_finite());
+        // A partial score must reach no target, and enter no mean.
+        let counts =
+            |name: &str| !row.values.contains_key(MISSING_SITES) || name == MISSING_SITES || is_counter(name);
+        let value =
+            |name: &str| row.values.get(name).copied().filter(|value| value.is_finite() && counts(name));
         self.curve.push(Point {
             version: row.version.0,
             at: row.at,
@@ -49,7 +55,8 @@ impl Observer for Watch {
             loss: value("loss"),
             reward: value("reward"),
         });
-        let is_kept = |name: &str| !name.contains('[') && name != "accuracy" && name != "loss";
+        let is_kept =
+            |name: &str| !name.contains('[') && name != "accuracy" && name != "loss" && counts(name);
         let kept = row.values.iter().filter(|(name, value)| is_kept(name) && value.is_finite());
         self.wan_bytes = self.wan_bytes.split_off(&row.version);
         let wan_bytes = self.wan_bytes.get(&row.version).map(|bytes| (super::cost::WAN_BYTES, *bytes as f64));
@@ -112,7 +119,13 @@ impl Watch {
             let value = record.value(name).filter(|value| value.is_finite());
             self.measured.extend(value.map(|value| (name.to_owned(), value)));
         }
+        if record.is_partial() {
+            record.model.scores.retain(|name, _| name == MISSING_SITES);
+        }
+        // Other levels of the study may draw hardware.
+        record.findings.retain(|finding| !finding.text.starts_with("`seeds.hardware`"));
         // The values of single nodes would fill the disk.
+        record.participation.workers.clear();
         for values in [&mut record.model.scores, &mut record.counters] {
             values.retain(|name, _| {
                 !name.contains('[') || record.objective.as_ref().is_some_and(|own| own.metric == *name)

@@ -228,6 +228,7 @@ impl<'a> Books<'a> {
         let me = self.place.me;
         self.evaluate_deferred(now, account);
         // Staleness of every server and peer is told, also below the root.
+        account.activity.commit(self.plan, me, commit);
         let bytes_in = account.committed(me, commit, true, self.plan.peers.is_none());
         // Where several servers hold the model it is not put together for every version.
         if !commit.model.is_empty() {

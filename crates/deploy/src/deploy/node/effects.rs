@@ -85,6 +85,9 @@ impl<'a, W: World> Carrier<'a> for Stage<'a, W> {
             running.collected = Some(train);
         }
         if self.jobs.cancel(node, job, keep_partial.is_some()) {
+            if keep_partial.is_none() {
+                self.core.account.activity.cancel(node, 0, 0.0);
+            }
             self.core.account.job_ended(now, node);
         }
     }

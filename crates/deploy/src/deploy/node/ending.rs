@@ -263,6 +263,7 @@ impl<W: World> Stage<'_, W> {
     ) -> anyhow::Result<()> {
         let over = self.over.clone().expect("only when the run is over");
         let saved = self.world.saved(true);
+        self.rules.note_applied(&mut self.core.account.activity);
         self.books.evaluate_last(&over, &mut self.core.account);
         let (now, traffic) = (self.now(), self.world.traffic());
         let ended = self.books.finish(now, &over, &traffic, &mut self.core.account, further_models);

@@ -132,7 +132,6 @@ impl<'a, W: World> Stage<'a, W> {
             tools.unseed_rules();
         }
         let mut core = Core::new(plan, factory, runner, tools);
-        core.counts_acks = plan.network.reliable;
         books.probe.evaluator.noise = core.factory.noise().in_incarnation(life);
         let begin = match saved {
             Some(saved) => Begin::Restart(Some(books.resume(saved, &mut core.account))),

@@ -23,29 +23,7 @@ impl Account {
 
     /// Distribution of the staleness of the updates in the root's commits.
     pub fn staleness(&self) -> Staleness {
-        let total: u64 = self.staleness.values().sum();
-        if total == 0 {
-            return Staleness::default();
-        }
-        let quantile = |q: f64| {
-            let rank = (q * total as f64).ceil().max(1.0) as u64;
-            let mut seen = 0;
-            for (staleness, count) in &self.staleness {
-                seen += count;
-                if seen >= rank {
-                    return *staleness;
-                }
-            }
-            0
-        };
-        let sum: u128 = self.staleness.iter().map(|(s, n)| u128::from(*s) * u128::from(*n)).sum();
-        Staleness {
-            mean: sum as f64 / total as f64,
-            p50: quantile(0.5),
-            p90: quantile(0.9),
-            p99: quantile(0.99),
-            max: self.staleness.keys().next_back().copied().unwrap_or(0),
-        }
+        Staleness::of(&self.staleness)
     }
 
     /// Bytes towards the root, away from it, and by tier.
@@ -151,6 +129,35 @@ impl Account {
             let device = &host.device;
             let (idle, load, per_byte) = (device.idle_watts, device.load_watts, device.joules_per_byte);
             tell(host, hcddl_cluster::device::energy(idle, load, busy, total, bytes, per_byte));
+        }
+    }
+}
+
+impl Staleness {
+    /// From the number of updates with each staleness.
+    pub(crate) fn of(counts: &BTreeMap<u64, u64>) -> Self {
+        let total: u64 = counts.values().sum();
+        if total == 0 {
+            return Staleness::default();
+        }
+        let quantile = |q: f64| {
+            let rank = (q * total as f64).ceil().max(1.0) as u64;
+            let mut seen = 0;
+            for (staleness, count) in counts {
+                seen += count;
+                if seen >= rank {
+                    return *staleness;
+                }
+            }
+            0
+        };
+        let sum: u128 = counts.iter().map(|(s, n)| u128::from(*s) * u128::from(*n)).sum();
+        Staleness {
+            mean: sum as f64 / total as f64,
+            p50: quantile(0.5),
+            p90: quantile(0.9),
+            p99: quantile(0.99),
+            max: counts.keys().next_back().copied().unwrap_or(0),
         }
     }
 }

@@ -53,11 +53,14 @@ pub struct EvaluationSummary {
     pub confusion_matrix: Vec<Vec<u64>>,
     /// The sites that answered.
     pub sites: Vec<SiteSummary>,
-    /// Doubts about the run's figures that only running the user's code has shown.
+    /// Warnings about the user's code. In the result of `simulate`, all warnings of the run.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub warnings: Vec<String>,
     /// The sites that did not.
     pub missing: Vec<String>,
+    /// The sites that did not answer in a simulation, which has scored their test samples itself.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub filled_in: Vec<String>,
     /// The sites whose own rules keep their scores back.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub withheld: Vec<String>,
@@ -169,6 +172,10 @@ impl EvaluationSummary {
         );
         for (text, names) in [
             ("the metrics leave out sites that did not answer", self.missing.clone()),
+            (
+                "the simulator itself scored the sites that did not answer, which a deployment cannot do",
+                self.filled_in.clone(),
+            ),
             (
                 "the metrics leave out sites that test fewer people, in all or of one class, than their rule `min_count`",
                 self.withheld.clone(),

@@ -1,6 +1,7 @@
 //! A run's result in words.
 
 use super::{RunRecord, TARGET_MISSED_S};
+use crate::measure::review::MISSING_SITES;
 use crate::measure::score::text;
 use crate::plan::Target;
 use hcddl_domain::Span;
@@ -40,7 +41,11 @@ impl RunRecord {
             .get("mae_no_change")
             .filter(|_| name == "mae")
             .map(|naive| format!(" against {} for no change", text(*naive)));
-        format!("{} {}{}", in_line(name), text(value), noise.or(naive).or(initial).unwrap_or_default())
+        let score = format!("{}{}", text(value), noise.or(naive).or(initial).unwrap_or_default());
+        match self.value(MISSING_SITES) {
+            Some(count) => format!("a partial {} of {score} (without {count} of the sites)", in_line(name)),
+            None => format!("{} {score}", in_line(name)),
+        }
     }
 }
 

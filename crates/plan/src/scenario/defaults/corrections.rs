@@ -16,6 +16,21 @@ struct Correction {
 const CORRECTIONS: &[Correction] = &[
     Correction {
         until: Revision::SIXTH,
+        affects: |plan| plan.extension().updates_min.iter().any(|least| *least > 1),
+        text: "a round keeps the minimum of its robust aggregator after a timeout or a failure",
+    },
+    Correction {
+        until: Revision::SIXTH,
+        affects: |plan| plan.learning.sites.is_some(),
+        text: "a score that lacks some sites reaches no target and chooses no best model, and a simulation scores those sites itself",
+    },
+    Correction {
+        until: Revision::SIXTH,
+        affects: |plan| plan.loses_somebody() && !plan.network.reliable,
+        text: "acknowledgements count as traffic only with `network.reliable`",
+    },
+    Correction {
+        until: Revision::SIXTH,
         affects: |plan| {
             plan.algorithms().any(|own| !own.is_declared && (own.abilities.rule || plan.tiers.len() > 1))
         },

@@ -98,6 +98,7 @@ fn plan_of(written: &Written, registry: &Registry) -> Result<Plan, UserError> {
     schedule.iter().for_each(|schedule| schedule.shorten(&mut stop));
     let world = traces::World { names: &names, hosts: &hosts, network: &network, faults: &faults, seeds };
     let (traces, mut injections) = traces::resolve(&mut cx, &world, &mut nodes)?;
+    evaluation.extension.traced_injections = injections.len();
     // What is injected acts on top of recorded latencies.
     injections.extend(injections::resolve(&cx, &names, &nodes)?);
     let deploy = deploy::resolve(&mut cx, &names)?;

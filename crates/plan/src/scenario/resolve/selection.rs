@@ -11,6 +11,14 @@ use hcddl_domain::error::UserError;
 pub(super) fn complete(cx: &mut Resolver<'_>, plan: &mut Plan) -> Result<(), UserError> {
     let written = cx.source.added().evaluation;
     cx.check(written.patience != Some(0), "evaluation.patience", 0, "1 or more evaluations")?;
+    if let Some(share) = written.min_site_share {
+        let key = "evaluation.min_site_share";
+        cx.check(share > 0.0 && share <= 1.0, key, share, "above 0 and at most 1")?;
+        plan.evaluation.extension.min_site_share = Some(share);
+        if plan.learning.sites.is_none() && plan.flower().is_none() {
+            cx.without_effect(key, "without `sites`, one test set gives every score");
+        }
+    }
     let obstacles = [
         (plan.peers.is_some(), "no peer evaluates the mean of all models"),
         (adds_noise(plan), "a choice by the validation samples would be outside the epsilon"),

@@ -21,6 +21,9 @@ impl Server {
             // It may have missed a fragment, so its next model is a whole one.
             (grant.offered, grant.sent) = (false, None);
         }
+        if let Some(attendance) = &mut self.state.attendance {
+            attendance.has_failures = true;
+        }
         self.policy.note_failed_job(child);
         let decision = self.ask(cx, PolicyEvent::Lost(child).into(), out);
         let ends_round = !decision.verdict.fold.is_empty();

@@ -22,6 +22,10 @@ pub(super) const PRESENT: Kind = Kind::new("present");
 pub struct Quorum {
     /// Workers that must be connected, at any depth.
     pub needed: u64,
+    /// The server's own clients that must be connected for a robust aggregator.
+    pub clients_min: usize,
+    /// A round that failures have left with fewer updates is repeated.
+    pub updates_min: usize,
     /// The workers below each child that is a server. Any other child counts once.
     pub clusters: BTreeMap<NodeId, u64>,
     /// The parent, if it counts this server's workers.
@@ -42,6 +46,9 @@ pub(super) struct Attendance {
     fewest: BTreeMap<NodeId, u64>,
     /// Workers have come or gone during this round. Without that, its size is the policy's choice.
     is_disturbed: bool,
+    /// A job has failed during this round.
+    #[serde(default)]
+    pub(super) has_failures: bool,
     paused_since: Option<Time>,
     withheld: Option<Withheld>,
 }
@@ -69,7 +76,7 @@ impl Attendance {
     }
 
     fn begin_round(&mut self) {
-        self.is_disturbed = false;
+        (self.is_disturbed, self.has_failures) = (false, false);
         self.fewest.clear();
     }
 }
@@ -110,13 +117,14 @@ impl Server {
         let Some((quorum, attendance)) = self.attendance() else { return };
         let present = attendance.present(quorum, children);
         report(quorum, present, present, out);
-        if present < quorum.needed && attendance.paused_since.is_none() {
+        let is_enough = present >= quorum.needed && children - attendance.lost.len() >= quorum.clients_min;
+        if !is_enough && attendance.paused_since.is_none() {
             (attendance.paused_since, attendance.is_disturbed) = (Some(cx.now), true);
             out.0.extend([
                 Action::Pause(Pause::Begins),
                 Action::SetTimer { after: quorum.limit, token: PAUSE_TIMER },
             ]);
-        } else if let Some(since) = attendance.paused_since.take_if(|_| present >= quorum.needed) {
+        } else if let Some(since) = attendance.paused_since.take_if(|_| is_enough) {
             let seconds = cx.now.since(since).seconds();
             out.0.extend([Action::Pause(Pause::Ends { seconds }), Action::ClearTimer(PAUSE_TIMER)]);
         }
@@ -139,6 +147,9 @@ impl Server {
             return self.start_fold(chosen, out);
         };
         let children = self.config.children.len();
+        if chosen.len() < quorum.updates_min && (attendance.has_failures || attendance.is_disturbed) {
+            return self.abandon_round();
+        }
         // A policy that leaves clients at work has closed the round early on purpose.
         if attendance.is_disturbed && self.state.children.busy_count() == 0 {
             let senders: BTreeSet<NodeId> =

@@ -137,12 +137,26 @@ impl FoldRule for Kardam {
         state: &mut [Vec<f32>],
         out: &mut [f32],
     ) {
+        self.fold_judging(origin, inputs, base, state, out);
+    }
+
+    fn fold_judging(
+        &self,
+        origin: &Origin<'_>,
+        inputs: &[Slice<'_>],
+        base: &[f32],
+        state: &mut [Vec<f32>],
+        out: &mut [f32],
+    ) -> Vec<usize> {
+        let mut rejected = Vec::new();
         let len = out.len();
         let (book, last) = state.split_at_mut(1);
         let (book, last) = (&mut book[0], &mut last[0]);
         let mut memory = Memory::read(book);
         let mut kept = Vec::new();
-        for (place, input) in origin.places.iter().zip(inputs).filter(|(_, input)| input.weight != 0.0) {
+        for (place, (index, input)) in
+            origin.places.iter().zip(inputs.iter().enumerate()).filter(|(_, (_, input))| input.weight != 0.0)
+        {
             let model = input.snapshot.unwrap_or(base);
             let order = memory.steepness.keys().position(|known| known == place);
             match order {
@@ -168,12 +182,15 @@ impl FoldRule for Kardam {
                 let forgotten = memory.accepted.len().saturating_sub(2 * self.liars);
                 memory.accepted.drain(..forgotten);
                 kept.push(*input);
+            } else {
+                rejected.push(index);
             }
         }
         memory.write(book);
         let count = kept.len() as f32;
         kept.iter_mut().for_each(|input| input.weight /= count);
         linear(&kept, out);
+        rejected
     }
 
     /// The book, and a gradient and a model of each child.

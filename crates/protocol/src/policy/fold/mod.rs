@@ -96,6 +96,19 @@ pub trait FoldRule: Send + Sync + std::fmt::Debug {
         let _ = origin;
         self.fold(inputs, base, state, out);
     }
+    /// As [`FoldRule::fold_from`], and returns the indices of the inputs that it has rejected one by one.
+    #[doc(hidden)]
+    fn fold_judging(
+        &self,
+        origin: &Origin<'_>,
+        inputs: &[Slice<'_>],
+        base: &[f32],
+        state: &mut [Vec<f32>],
+        out: &mut [f32],
+    ) -> Vec<usize> {
+        self.fold_from(origin, inputs, base, state, out);
+        Vec::new()
+    }
     /// Whether it defends against faulty clients. Running statistics and the vectors beside the updates are then aggregated by
     /// their coordinate-wise median instead of their mean.
     fn is_robust(&self) -> bool {

@@ -102,7 +102,7 @@ fn run_whole(mut fold: Fold, statistics: &[Range<usize>], commit: u64, admission
         by,
         mut places,
     } = fold;
-    let weights = rule.weights(&inputs);
+    let mut weights = rule.weights(&inputs);
     opt.step += 1;
     let served = || local.as_ref().map(|local| local.vectors.clone()).unwrap_or_default();
     // Under privacy, an unchanged model would reveal that all inputs were refused.
@@ -158,7 +158,7 @@ fn run_whole(mut fold: Fold, statistics: &[Range<usize>], commit: u64, admission
     }
     state.resize_with(slots, || vec![0.0; len]);
     let mut aggregate = vec![0.0; len];
-    rule.fold_from(
+    let rejected = rule.fold_judging(
         &Origin { places: &places, by },
         &slices,
         base_values,
@@ -203,6 +203,7 @@ fn run_whole(mut fold: Fold, statistics: &[Range<usize>], commit: u64, admission
         let side = SideInputs { rule: &*rule, inputs: &inputs, weights: &weights, places: &places, max_norm };
         (model, served) = serve(local, &side, &aggregate, model, statistics);
     }
+    rejected.into_iter().for_each(|index| weights[index] = 0.0);
     Folded { model, opt, served, aggregate: kept, weights, strange }
 }
 

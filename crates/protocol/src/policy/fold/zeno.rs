@@ -84,24 +84,39 @@ impl FoldRule for Zeno {
         &self,
         origin: &Origin<'_>,
         inputs: &[Slice<'_>],
-        _: &[f32],
+        base: &[f32],
         state: &mut [Vec<f32>],
         out: &mut [f32],
     ) {
+        self.fold_judging(origin, inputs, base, state, out);
+    }
+
+    fn fold_judging(
+        &self,
+        origin: &Origin<'_>,
+        inputs: &[Slice<'_>],
+        _: &[f32],
+        state: &mut [Vec<f32>],
+        out: &mut [f32],
+    ) -> Vec<usize> {
+        let mut rejected = Vec::new();
         let trusted = &mut state[0];
-        let from = || origin.places.iter().zip(inputs).filter(|(_, input)| input.weight != 0.0);
-        if let Some((_, newest)) = from().rfind(|(place, _)| **place < self.trusted) {
+        let from = || {
+            origin.places.iter().zip(inputs.iter().enumerate()).filter(|(_, (_, input))| input.weight != 0.0)
+        };
+        if let Some((_, (_, newest))) = from().rfind(|(place, _)| **place < self.trusted) {
             trusted.copy_from_slice(newest.values);
         }
         let length = dot(trusted, trusted).sqrt();
         out.fill(0.0);
         let mut count = 0;
-        for (place, input) in from() {
+        for (place, (index, input)) in from() {
             let own = dot(input.values, input.values).sqrt();
             let factor = match *place < self.trusted {
                 true => 1.0,
                 // Before a trusted child has said something nobody else is heard.
                 false if length * own == 0.0 || dot(trusted, input.values) < self.least * length * own => {
+                    rejected.push(index);
                     continue;
                 }
                 false => length / own,
@@ -113,6 +128,7 @@ impl FoldRule for Zeno {
         if count > 1 {
             out.iter_mut().for_each(|value| *value /= count as f32);
         }
+        rejected
     }
 
     /// The last update of a trusted child.

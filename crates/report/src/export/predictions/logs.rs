@@ -7,10 +7,8 @@ use hcddl_learn::data::table::{Decoding, TableSchema};
 use hcddl_learn::saved::SavedModel;
 use hcddl_learn::tally::anomaly_score;
 use hcddl_plan::measure::objective::Objective;
+use hcddl_plan::measure::review::ALARM_EXCESS;
 use std::collections::BTreeMap;
-
-/// This many times the planned share of alarms draws a warning.
-pub(crate) const ALARM_EXCESS: f64 = 3.0;
 /// Among fewer windows, a single event would make alarms look frequent.
 const WINDOWS_MIN: usize = 200;
 

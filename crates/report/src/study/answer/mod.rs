@@ -3,6 +3,7 @@
 mod baseline;
 mod chart;
 mod contrast;
+mod findings;
 mod markup;
 mod measured;
 mod overview;

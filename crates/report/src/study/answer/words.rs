@@ -208,7 +208,13 @@ impl Answer<'_> {
     /// What may make the comparison unfair.
     #[must_use]
     pub fn warnings(&self) -> Vec<String> {
-        let mut warnings = self.outline.notes.clone();
+        [super::findings::grouped(self.study, true), self.new_warnings()].concat()
+    }
+
+    /// Without those about the scenario, which a study gives before it runs.
+    #[must_use]
+    pub fn new_warnings(&self) -> Vec<String> {
+        let mut warnings = [self.outline.notes.clone(), super::findings::grouped(self.study, false)].concat();
         if self.judge.criterion == Criterion::Target {
             let coarse = self.estimates.iter().filter(|estimate| estimate.is_coarse).count();
             if coarse > 0 {

@@ -6,6 +6,7 @@ use hcddl_plan::measure::evaluation::{EvaluationSummary, threshold_in};
 use hcddl_plan::measure::metrics::{Values, is_counter};
 use hcddl_plan::measure::outcome::Best;
 use hcddl_plan::measure::record::encode_end;
+use hcddl_plan::measure::review::MISSING_SITES;
 use hcddl_protocol::node::Reason;
 use hcddl_protocol::node::end::End;
 use serde::{Deserialize, Serialize};
@@ -50,12 +51,7 @@ impl Probe<'_> {
             || learning.model.name == "forecaster"
                 && learning.data.options.get("adapt").is_some_and(|adapts| adapts == false);
         let is_result = |version: u64| version > 0 || !selection.keeps_best || has_start;
-        // A loss without some sites cannot be compared with one on all.
-        let missing = |summary: &Option<EvaluationSummary>| {
-            summary.as_ref().filter(|_| selection.keeps_best).map_or(0, |it| it.missing.len())
-        };
-        let is_comparable = missing(&state.summary) == missing(&state.of_best.summary);
-        let before = state.best.as_ref().filter(|(before, _)| is_result(before.version.0) && is_comparable);
+        let before = state.best.as_ref().filter(|(before, _)| is_result(before.version.0));
         if own
             > before.and_then(|(before, _)| score(before, &state.of_best.scores)).unwrap_or(f64::NEG_INFINITY)
         {
@@ -76,13 +72,16 @@ impl Probe<'_> {
         self.target.as_ref().is_some_and(|target| target.stop) && self.state.target_reached.is_some()
     }
 
+    fn keeps_best(&self) -> bool {
+        // Where a site was lost early, the best of the few whole scores would throw most of the training away.
+        let is_outdated = self.state.last.contains_key(MISSING_SITES)
+            && 2 * self.state.of_best.judged < self.state.evaluated.unwrap_or_default().0;
+        self.plan.extension().selection.keeps_best && !self.has_met_target() && !is_outdated
+    }
+
     /// The best model, if the run would save that instead of the last.
     pub fn kept_model(&self) -> Option<Params> {
-        let best = self
-            .state
-            .best
-            .as_ref()
-            .filter(|_| self.plan.extension().selection.keeps_best && !self.has_met_target());
+        let best = self.state.best.as_ref().filter(|_| self.keeps_best());
         best.map(|(_, model)| model.clone())
     }
 
@@ -99,11 +98,11 @@ impl Probe<'_> {
 
     /// Settles the scores of a run that has ended. Returns the best model if that is the run's result, and its scores the last.
     pub fn settle(&mut self, reason: &mut Reason) -> Option<Params> {
+        let is_kept = self.keeps_best() && reason.is_complete();
         let (has_met_target, should_stop, state) =
             (self.has_met_target(), self.should_stop(), &mut self.state);
         let (best, model) = state.best.as_ref()?;
         let BestState { scores, summary, kept, .. } = state.of_best.clone();
-        let is_kept = self.plan.extension().selection.keeps_best && reason.is_complete() && !has_met_target;
         if is_kept {
             // A checkpoint of 0.3.0 has none.
             if !kept.is_empty() {

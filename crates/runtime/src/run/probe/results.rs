@@ -10,6 +10,7 @@ use hcddl_plan::measure::fairness;
 use hcddl_plan::measure::metrics::Values;
 use hcddl_plan::measure::outcome::{EvaluationRow, Observer};
 use hcddl_plan::measure::record::{COARSE, TARGET_MISSED_S};
+use hcddl_plan::measure::review::MISSING_SITES;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -77,6 +78,7 @@ impl Probe<'_> {
         let mut values = Values::new();
         let details =
             scorer.score(row.version, Some(Tested::AtSites(reports)), &Tally::default(), &mut values);
+        values.remove(MISSING_SITES);
         if self.is_at_sites() {
             row.values.extend(values.into_iter().map(|(name, value)| (format!("{OWN}{name}"), value)));
         } else {
@@ -103,6 +105,8 @@ impl Probe<'_> {
             add_scores(&mut row.values, &scorer, &prefix, &suffix, &tally);
         }
         if self.plan.peers.is_some() && !self.sees_all {
+            // It asks no site but its own.
+            row.values.remove(MISSING_SITES);
             self.own_reports.extend(reports.into_values().map(|report| (row.version, report)));
         }
     }
@@ -124,12 +128,13 @@ impl Probe<'_> {
             values.extend(self.evaluator.custom_metrics(&model));
 
             let evaluated = Reached { version, at, model };
-            if values.contains_key("val_loss") {
+            if values.contains_key("val_loss") && !values.contains_key(MISSING_SITES) {
                 self.judge(evaluated.clone(), &values, kept);
             }
             self.follow_target(&evaluated, &values);
             self.end_at(evaluated);
         }
+        self.state.course.add(version.0, &values);
         self.state.last = values.clone();
         let (updates, bytes) = (spent.map(|spent| spent.0), spent.map(|spent| spent.1));
         let energy_j = spent.map(|spent| spent.2);
@@ -138,7 +143,8 @@ impl Probe<'_> {
 
     fn follow_target(&mut self, evaluated: &Reached, values: &Values) {
         let (Some(target), state) = (&self.target, &mut self.state) else { return };
-        let value = target.assured(values).unwrap_or(f64::NAN);
+        let value =
+            target.assured(values).filter(|_| !values.contains_key(MISSING_SITES)).unwrap_or(f64::NAN);
         let reached = target.follow(&mut state.streak, evaluated.at, value);
         match state.streak {
             _ if state.target_reached.is_some() => {}

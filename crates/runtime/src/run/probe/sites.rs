@@ -51,7 +51,12 @@ impl Probe<'_> {
                 let row = self.state.awaited.drain(..count).next_back();
                 if let Some(mut row) = row.filter(|row| row.version == version) {
                     if self.evaluates {
-                        self.add_reports(&mut row, self.decode(reports));
+                        let mut reports = self.decode(reports);
+                        let filled_in = self.fill_in(&mut reports, version, &model);
+                        self.add_reports(&mut row, reports);
+                        if let Some(summary) = &mut self.state.summary {
+                            summary.filled_in = filled_in;
+                        }
                     }
                     self.conclude(row, Some(model), observer);
                 }
@@ -67,6 +72,21 @@ impl Probe<'_> {
             Notice::TrainingEnded(reason) => _ = self.state.ended.get_or_insert((now, reason)),
         }
         !was_reached && self.state.reached.is_some()
+    }
+
+    /// A simulation has every site's test samples. Private sites would have to pay for a report that they never sent.
+    fn scores_absent_sites(&self) -> bool {
+        self.sees_all && !self.follows_deployment && !self.evaluator.is_noisy()
+    }
+
+    /// Computes the reports that are missing, outside virtual time, and returns the names of their sites.
+    fn fill_in(&self, reports: &mut SiteReports, version: Version, model: &Params) -> Vec<String> {
+        let absent = Vec::from_iter(
+            clients(self.plan).filter(|site| self.scores_absent_sites() && !reports.contains_key(site)),
+        );
+        reports.extend(absent.iter().map(|site| (*site, self.evaluator.own_site(*site, version, model))));
+        let scorer = Scorer::new(self.plan, self.tools.learner.as_ref());
+        absent.into_iter().map(|site| scorer.name(site)).collect()
     }
 
     fn decode(&self, reports: BTreeMap<NodeId, Coded>) -> SiteReports {
@@ -103,7 +123,11 @@ impl Probe<'_> {
         if !self.evaluates || self.plan.learning.sites.is_none() {
             return Vec::new();
         }
-        let is_here = |node: &NodeId| models.contains_key(node) || self.plan.peers.is_none() && self.sees_all;
+        let is_here = |node: &NodeId| {
+            models.contains_key(node)
+                || self.plan.peers.is_none() && self.sees_all
+                || self.scores_absent_sites()
+        };
         clients(self.plan)
             .filter(is_here)
             .filter(|node| charge_evaluation(self.plan, *node, account))

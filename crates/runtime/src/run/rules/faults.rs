@@ -16,6 +16,8 @@ pub struct Faults<'a> {
     states: BTreeMap<(usize, u64), SlowPhases>,
     /// Factors of `slow_down`.
     pub(super) slowed: BTreeMap<NodeId, f64>,
+    /// The rules that have lost, repeated or delayed a message.
+    pub(super) applied: std::collections::BTreeSet<usize>,
 }
 
 impl<'a> Faults<'a> {
@@ -23,7 +25,14 @@ impl<'a> Faults<'a> {
         let rules = &plan.faults.rules;
         let seed = plan.seeds.interleaving;
         let left_out = vec![false; rules.len()];
-        Self { rules, left_out, seed, states: BTreeMap::new(), slowed: BTreeMap::new() }
+        Self {
+            rules,
+            left_out,
+            seed,
+            states: BTreeMap::new(),
+            slowed: BTreeMap::new(),
+            applied: Default::default(),
+        }
     }
 
     /// The rules of the plan whose run was recorded: it was deployed or replayed, and had none of them. Led by its
@@ -79,8 +88,12 @@ impl Rule for Faults<'_> {
             }
             let loss = self.loss_of(i, rule, now, pair(from, to));
             let mut stream = Stream::new(self.seed.wrapping_add(i as u64), "rule", pair(from, to), number);
-            fate.lost |= stream.uniform() < loss;
-            fate.duplicate |= stream.uniform() < rule.duplicate;
+            let (is_lost, is_repeated) = (stream.uniform() < loss, stream.uniform() < rule.duplicate);
+            if is_lost || is_repeated || rule.delay.0 > 0 {
+                self.applied.insert(i);
+            }
+            fate.lost |= is_lost;
+            fate.duplicate |= is_repeated;
             fate.delay += rule.delay;
             fate.chances.0 = fate.chances.0.max(loss);
             fate.chances.1 = fate.chances.1.max(rule.duplicate);

@@ -8,7 +8,7 @@ use hcddl_plan::plan::{Plan, hop};
 /// See the module.
 pub(super) struct Injections<'a> {
     plan: &'a Plan,
-    injector: Injector<'a>,
+    pub injector: Injector<'a>,
 }
 
 impl<'a> Injections<'a> {

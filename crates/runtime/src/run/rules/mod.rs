@@ -290,6 +290,12 @@ impl<'a> Chain<'a> {
         self.phases.state = state.phases;
         self.heat.state = state.temperatures;
     }
+
+    /// Enters the faults of messages and the injections that have taken effect so far.
+    pub fn note_applied(&self, activity: &mut hcddl_plan::measure::activity::Activity) {
+        activity.rules.extend(&self.faults.applied);
+        activity.injections.extend(self.injections.injector.applied());
+    }
 }
 
 impl Decided {

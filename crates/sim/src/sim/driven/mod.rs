@@ -61,7 +61,9 @@ pub(super) fn run(parts: Parts<'_>, app: &dyn App) -> Result<Simulated, RunError
     })?;
     let (values, warnings) = running.finish();
     record.totals.weight_digest = of_values(&values).to_string();
-    warnings.into_iter().for_each(|text| record.warn(text));
+    warnings
+        .into_iter()
+        .for_each(|text| record.warn(hcddl_plan::measure::review::FindingKind::UserCode, text));
     if written_target.is_some() {
         record.evaluation.get_or_insert_default().target = written_target;
     }
@@ -144,7 +146,9 @@ impl Driven<'_> {
                 self.version.values.clone_from(&values);
                 self.conductor.observer.evaluation(&self.version);
                 let probe = &mut self.conductor.probe.state;
+                probe.course.add(self.version.version.0, &values);
                 if let Some(target) = &self.target
+                    && !values.contains_key(hcddl_plan::measure::review::MISSING_SITES)
                     && let Some(value) = values.get(&target.metric)
                 {
                     probe.target_reached =
@@ -192,6 +196,7 @@ impl Driven<'_> {
             job,
             started: now,
             duration,
+            steps: 0,
             label,
             result,
             shared: false,
@@ -203,6 +208,7 @@ impl Driven<'_> {
     fn commit(&mut self, contributors: Vec<Contribution>) {
         let (node, at, version) = (self.server, self.conductor.now, Version(self.version.version.0 + 1));
         let commit = Commit { version, contributors, model: Params::absent(0) };
+        self.conductor.core.account.activity.commit(self.conductor.plan, node, &commit);
         let bytes_in = self.conductor.core.account.committed(node, &commit, true, true);
         let contributors = commit.contributors;
         self.conductor.observer.commit(&CommitRow { node, version, at, contributors, bytes_in });

@@ -29,6 +29,7 @@ pub fn cluster(plan: &Plan) -> Value {
         "target": plan.target(),
         "evaluation": plan.evaluation,
         "on_validation": plan.evaluation.on_validation,
+        "min_site_share": plan.extension().min_site_share.unwrap_or(1.0),
         "faults": plan.faults.events,
     })
 }

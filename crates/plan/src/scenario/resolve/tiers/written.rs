@@ -130,6 +130,9 @@ impl Written {
             Some((pick, path)) => {
                 let (rule, choice) = cx.build(pick, &path)?;
                 private = rule.privacy();
+                if !rule.judges_alone() {
+                    composition.policy.require_updates(rule.least());
+                }
                 Some((choice, path, rule))
             }
             None => None,
