@@ -9,7 +9,9 @@ from pathlib import Path
 import pytest
 from pages import ROOT, UPDATE, name, read
 
-BAD_ADVICE = "warning: .*(has no effect|unequal work|below that of the initial model)"
+FINDINGS = "never contributed|never fired|changed no message|made no job fail|partial|without their local"
+FINDINGS += "|tier (had|rejected|dropped)|the final (accuracy|loss)|invalid verdict|no better than|never predicts"
+BAD_ADVICE = f"warning: .*(has no effect|unequal work|{FINDINGS})"
 
 
 def pytest_addoption(parser):
@@ -56,7 +58,8 @@ def shell(environment, tmp_path):
         )
         print(f"$ {command}\n{ended.stderr}{ended.stdout}")
         assert ended.returncode == code, f"{command}\n{ended.stderr}"
-        assert not re.search(BAD_ADVICE, ended.stderr), f"the program advises against {command}\n{ended.stderr}"
+        warns = re.search(BAD_ADVICE, ended.stderr) is not None
+        assert warns == ("# warns" in command), f"check the warnings of {command}\n{ended.stderr}"
         return ended.stderr if code else ended.stdout
 
     return run
