@@ -1,11 +1,12 @@
 //! Judges one change of a scenario. It must alter the run and with it a study's identity, or draw a message that names it.
 //! `exceptions.yml` lists the harmless exceptions.
 
-use super::catalogue::Catalogue;
+use super::catalogue::{Catalogue, choose};
 use super::read;
 use crate::common::{Log, direct};
 use hcddl::error::UserError;
 use hcddl::measure::outcome::Summary;
+use hcddl::measure::review::FindingKind;
 use hcddl::node::Reason;
 use hcddl::registry::Registry;
 use hcddl::scenario::{parse, resolve};
@@ -14,6 +15,7 @@ use serde::Deserialize;
 use std::collections::BTreeMap;
 
 const ALTERS_THE_RUN: &str = "changes the run";
+const ALTERS_ANOTHER_DRAW: &str = "changes a longer run with other seeds";
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -22,6 +24,10 @@ struct Exception {
     #[serde(default)]
     when: Vec<String>,
     reason: String,
+    /// Settings with one `<a|b>`, a change that needs this exception.
+    example: Vec<String>,
+    /// Further settings that remove the reason, so that the same change has an effect.
+    control: Option<Vec<String>>,
 }
 
 /// What a user can see of a run.
@@ -33,6 +39,8 @@ pub struct Run {
     deployment: String,
     identity: serde_json::Value,
     warnings: Vec<String>,
+    /// Whether its review says that some clients or updates had no say.
+    leaves_clients_out: bool,
 }
 
 /// One setting changed, as the `--set` options before and after.
@@ -94,10 +102,11 @@ impl Judge {
                 .concat();
         let mut log = Log::default();
         let interrupt = log.interrupt.clone();
-        let result = hcddl::sim::run(&plan, &self.registry, learner, &direct(), &mut log, interrupt, None)
-            .unwrap_or_else(|error| panic!("a valid plan cannot run: {error}: {sets:?}"));
+        let result =
+            hcddl_sim::sim::record(&plan, &self.registry, learner, &direct(), &mut log, interrupt, None)
+                .unwrap_or_else(|error| panic!("a valid plan cannot run: {error}: {sets:?}"));
         // The summary repeats the seeds, which is no effect.
-        let summary = Summary { wall_time_s: 0.0, seeds: [0; 3], ..result.summary };
+        let summary = Summary { wall_time_s: 0.0, seeds: [0; 3], ..result.record.summary() };
         Ok(Run {
             results: format!("{summary:?} {:?}", log.evaluations),
             reason: summary.reason,
@@ -110,7 +119,10 @@ impl Judge {
                 plan.extension().emulates_network
             ),
             identity: identity(&written, &mut Contents::default()),
-            warnings,
+            warnings: [warnings, result.record.warnings].concat(),
+            leaves_clients_out: result.record.findings.iter().any(|finding| {
+                matches!(finding.kind, FindingKind::SilentClients | FindingKind::UnusedUpdates)
+            }),
         })
     }
 
@@ -149,9 +161,25 @@ impl Judge {
         if after.deployment != before.deployment {
             return Ok("changes a deployment's settings");
         }
-        self.excuse(change, "is ignored".to_owned()).or_else(|fault| {
-            if self.shows_on_retry(change) { Ok("changes a longer run") } else { Err(fault) }
-        })
+        if self.shows_on_retry(change) {
+            return Ok(ALTERS_ANOTHER_DRAW);
+        }
+        if before.leaves_clients_out {
+            return Ok("the review names clients that had no say");
+        }
+        self.excuse(change, "is ignored".to_owned())
+    }
+
+    /// The verdict on an exception's example, with further settings.
+    fn on_example(&self, exception: &Exception, more: &[String]) -> Verdict<'_> {
+        let changed = exception.example.iter().find(|set| set.contains('<')).ok_or("it changes nothing")?;
+        let (key, value) = changed.split_once('=').unwrap();
+        let option = value.split_once(": <").and_then(|(before, _)| before.rsplit([' ', '{']).next());
+        let sets = [&["topology=flat(5)".to_owned()], &exception.example[..], more].concat();
+        let [before, after] = [0, 1].map(|digit| sets.iter().map(|set| choose(set, digit)).collect());
+        let change =
+            Change { path: option.map_or(key.to_owned(), |option| format!("{key}.{option}")), before, after };
+        self.judge(&change, &self.run(&change.before).map_err(|error| error.to_string())?)
     }
 
     fn excuse(&self, change: &Change, fault: String) -> Verdict<'_> {
@@ -181,4 +209,20 @@ pub fn assert_acceptable<'a>(verdicts: impl Iterator<Item = Verdict<'a>>) {
     println!("{counts:#?}");
     assert!(faults.is_empty(), "mend, warn about or list in exceptions.yml:\n{}", faults.join("\n"));
     assert!(2 * counts[ALTERS_THE_RUN] > counts.values().sum::<usize>(), "most changes must have an effect");
+}
+
+#[test]
+#[ignore = "gate: takes many seconds"]
+fn every_exception_is_needed_for_its_own_reason() {
+    let (judge, mut faults) = (Judge::new(), Vec::new());
+    for exception in &judge.exceptions {
+        let shown = judge.on_example(exception, &[]);
+        let control = exception.control.as_ref().map(|sets| judge.on_example(exception, sets));
+        if shown != Ok(&exception.reason)
+            || !matches!(control, None | Some(Ok(ALTERS_THE_RUN | ALTERS_ANOTHER_DRAW)))
+        {
+            faults.push(format!("{}\n  example: {shown:?}; control: {control:?}", exception.reason));
+        }
+    }
+    assert!(faults.is_empty(), "mend or remove in exceptions.yml:\n{}", faults.join("\n"));
 }
