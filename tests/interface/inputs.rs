@@ -65,7 +65,9 @@ fn scenario_keys_are_accepted() {
     assert_accepted(recorded("keys.txt").concat().lines(), |line| {
         // The error for a wrong direction lists the forms of a goal, and calls nothing unknown.
         if line.ends_with("imize") {
-            let parse = |key: &str| scenario::parse("keys.yml", "topology: flat(2)", &[format!("{key}=own")]);
+            let parse = |key: &str| {
+                scenario::parse("keys.yml", "{topology: flat(2), model: mlp}", &[format!("{key}=own")])
+            };
             assert!(parse(&format!("{line}_misspelt")).is_err());
             return Ok(parse(line).map(drop)?);
         }
