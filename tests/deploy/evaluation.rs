@@ -21,6 +21,7 @@ fn sites(rest: &str) -> (Run, tempfile::TempDir) {
         }
     }
     let data = "{name: table, train: train.csv, test: test.csv, label: y}";
+    let data = if rest.contains("keep: best") { &data.replace('}', ", validation: 0.3}") } else { data };
     (Run::new(&format!("sites: {:?}\ndata: {data}\nmodel: softmax\n{rest}", dir.path())), dir)
 }
 
@@ -122,4 +123,27 @@ fn a_run_that_resumes_after_its_last_commit_only_evaluates() {
     }
     run.wait(run.start_all());
     assert_eq!((assert_as_simulated(&run).commits, run.replayed()), (5, 5));
+}
+
+#[test]
+#[ignore = "gate: a real deployment"]
+fn scores_of_different_sites_do_not_compete_for_the_best_model() {
+    // The loss falls all the time, but by less than it rises without the lost site.
+    let (run, _data) = sites(
+        "topology: flat(4)\ntraining: {rounds: 60}\ntiers: {global: {optimizer: sgd(0.00001)}}\ndevices: {default: fixed(20ms)}\n\
+         evaluation: {every: 2, keep: best, min_site_share: 0.7}\ndeploy: {paced: true, detection: 2s}",
+    );
+    let mut children = run.start_all();
+    run.reach("global", 6);
+    let mut lost = children.remove(1);
+    lost.kill().unwrap();
+    lost.wait().unwrap();
+    run.wait(children);
+    let summary = hcddl::deploy::gather::gather(run.dir.path(), &run.plan, None).unwrap().summary;
+    let table = fs::read_to_string(run.dir.path().join("metrics.csv")).unwrap();
+    let losses = Vec::from_iter(
+        hcddl::files::columns::read(&table, ["val_loss"]).filter_map(|[loss]| loss.parse::<f64>().ok()),
+    );
+    let best = summary.best.unwrap();
+    assert!(best.version.0 > 50 && best.val_loss > losses[1], "{best:?}: {losses:?}");
 }

@@ -51,7 +51,10 @@ impl Probe<'_> {
             || learning.model.name == "forecaster"
                 && learning.data.options.get("adapt").is_some_and(|adapts| adapts == false);
         let is_result = |version: u64| version > 0 || !selection.keeps_best || has_start;
-        let before = state.best.as_ref().filter(|(before, _)| is_result(before.version.0));
+        // Under `min_site_share`, two scores may cover different sites.
+        let [now, then] = [&state.summary, &state.of_best.summary]
+            .map(|summary| summary.as_ref().map_or(&[][..], |summary| &summary.missing));
+        let before = state.best.as_ref().filter(|(before, _)| is_result(before.version.0) && now == then);
         if own
             > before.and_then(|(before, _)| score(before, &state.of_best.scores)).unwrap_or(f64::NEG_INFINITY)
         {
