@@ -81,3 +81,15 @@ fn with_a_target_the_bottleneck_is_what_delays_it() {
     let missed = project.hcddl("sim s.yml --set=training.max_time=2s --out=short", 0);
     assert!(missed.contains("not necessarily the target") && !missed.contains("times as"), "{missed}");
 }
+
+#[test]
+fn workers_may_delay_the_target_without_being_on_the_critical_path() {
+    let project = Project::new(
+        "{topology: {name: tree, fanout: [5, 20]}, model: softmax, partition: dirichlet(100), training: {target_accuracy: 0.85, max_time: 6s}, \
+         tiers: {global: {policy: fedasync}, local: {policy: fedbuff(4)}}, \
+         devices: {workers: fixed(10ms), heterogeneity: lognormal(1)}, network: {wan: {latency: 30ms}}, \
+         faults: {detection: 200ms, events: [{at: 2s, crash: local2}]}}",
+    );
+    let text = project.hcddl("sim s.yml --out=run", 0);
+    assert!(text.contains("bottleneck: computing on the workers"), "{text}");
+}

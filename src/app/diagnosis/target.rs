@@ -20,7 +20,7 @@ const GAIN_MIN: f64 = 1.5;
 const FORWARD_FLOPS_MAX: f64 = 2e9;
 const EVENTS_MAX: u64 = 50_000;
 /// A repetition may take so many times the run's events.
-const EVENTS_FACTOR: u64 = 5;
+const EVENTS_FACTOR: u64 = 7;
 /// Servers and LANs are often on the critical path for almost no time.
 const SHARE_MIN: f64 = 0.02;
 
@@ -44,15 +44,22 @@ pub(super) fn best(
         ..Diagnosis::of(timeline, path)?
     };
     let candidates = (0..CANDIDATES_MAX).map_while(|rank| Diagnosis::candidate(timeline, path, rank, false));
-    for cause in candidates.filter(|cause| cause.kind != Kind::Wait && cause.share >= SHARE_MIN) {
+    // Faster workers put more work into each commit, even if no commit waits for them.
+    let workers = Diagnosis::of_workers(timeline, path);
+    let is_other = |cause: &Diagnosis| workers.as_ref().is_none_or(|workers| workers.cause != cause.cause);
+    let candidates =
+        candidates.filter(|cause| cause.kind != Kind::Wait && cause.share >= SHARE_MIN && is_other(cause));
+    let mut is_settled = true;
+    for cause in workers.clone().into_iter().chain(candidates) {
         let mut plan = without(plan, &cause, None, 1.0 / DEVICE_SPEED_UP)?;
         // It stops once it can no longer be the best.
         plan.stop.time = Some(Span::from_seconds(time / best.gain.unwrap_or(GAIN_MIN)));
         (plan.stop.rounds, plan.evaluation.baselines, plan.evaluation.keep_models) = (None, false, false);
         let (_, again) = simulate(registry, &plan, learner, EVENTS_FACTOR * totals.events)?;
+        is_settled &= again.end.is_complete();
         if let Some(sooner) = again.time_to_target_s {
             best = Diagnosis { gain: Some(time / sooner.max(1e-9)), ..cause };
         }
     }
-    Some(Diagnosis { measure: Measure::Target, ..best })
+    (is_settled || best.gain.is_some()).then_some(Diagnosis { measure: Measure::Target, ..best })
 }

@@ -163,6 +163,25 @@ impl Diagnosis {
         })
     }
 
+    /// The computing of all workers, however little of it is on the path.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn of_workers(timeline: &Timeline, path: &[Piece]) -> Option<Self> {
+        let is_worker = |node: &usize| timeline.nodes[*node].group == "workers";
+        let ends = Vec::from_iter((0..timeline.nodes.len()).filter(is_worker).map(|node| (node, node)));
+        let length = |piece: &Piece| piece.end - piece.start;
+        let own = path.iter().filter(|piece| matches!(&piece.cause, Cause::Compute(node) if is_worker(node)));
+        let name = |node: usize| timeline.nodes[node].name.clone();
+        Some(Self {
+            kind: Kind::Compute,
+            cause: describe(timeline, Kind::Compute, &ends, false),
+            share: own.map(length).fold(0.0, |sum, seconds| sum + seconds)
+                / path.iter().map(length).sum::<f64>(),
+            members: ends.iter().map(|(from, to)| (name(*from), name(*to))).collect(),
+            ..Self::of(timeline, path).filter(|_| !ends.is_empty())?
+        })
+    }
+
     /// Prefers what the run simulated when it ended. Readers cannot simulate, since they may lack its data.
     #[must_use]
     pub fn or_recorded(self, dir: &Path) -> Self {
