@@ -409,6 +409,33 @@ fn the_loss_of_a_worker_for_good_ends_as_the_policy_says() {
     assert!(without.warnings[0].contains("committed in round") && !without.warnings[0].contains("log.txt"));
 }
 
+#[test]
+#[ignore = "gate: a real deployment"]
+fn a_local_server_that_is_cut_off_and_leaves_a_result_has_stranded_its_workers() {
+    let run = slow("tiers: {global: {policy: fedasync}}", "{name: tree, fanout: [2, 1]}", 300);
+    let [root, cut, stranded] = ["global", "local2", "worker2"].map(|node| run.start(node));
+    let mut others = Vec::from(["local1", "worker1"].map(|node| run.start(node)));
+    let signal = |name: &str, child: &Child| {
+        assert!(Command::new("kill").args([name, &child.id().to_string()]).status().unwrap().success())
+    };
+    run.reach("local2", 2);
+    signal("-STOP", &cut);
+    run.reach("global", 300);
+    let has_ended = |node| run.dir.path().join(format!("nodes/{node}/life0/result.json")).is_file();
+    assert!(eventually(|| has_ended("global")));
+    signal("-TERM", &stranded);
+    signal("-TERM", &cut);
+    signal("-CONT", &cut);
+    assert!(eventually(|| has_ended("local2") && has_ended("worker2")));
+    others.extend([root, cut, stranded]);
+    for mut child in others {
+        child.kill().unwrap();
+        child.wait().unwrap();
+    }
+    let warnings = gather::gather(run.dir.path(), &run.plan, None).unwrap().warnings.concat();
+    assert!(warnings.contains("without their local server, `local2`"), "{warnings}");
+}
+
 /// The masks of who is killed in the middle of a round are taken out of the sum by those who are left.
 #[test]
 #[ignore = "gate: a real deployment"]

@@ -42,6 +42,22 @@ fn workers_without_their_server_are_counted() {
     let broken = tree().set("faults.detection", "5ms").crash("local2", "50ms");
     assert!(kinds(&broken.run().unwrap()).contains(&StrandedWorkers));
     assert_eq!(kinds(&broken.restart("local2", "60ms").run().unwrap()), []);
+    let cut = tree().set("faults.detection", "5ms").fault("{at: 50ms, link_down: [global, local2]}");
+    assert!(kinds(&cut.run().unwrap()).contains(&StrandedWorkers));
+    assert_eq!(kinds(&cut.fault("{at: 60ms, link_up: [global, local2]}").run().unwrap()), []);
+}
+
+#[test]
+fn an_update_that_an_aggregator_discards_is_no_contribution() {
+    let sim = Sim::yaml(
+        "{topology: flat(12), model: softmax, training: {rounds: 5}, tiers: {global: {policy: fedavg}}}",
+    )
+    .set("attacks", "[{attack: sign_flip(9), by: [worker1]}]");
+    for aggregator in ["krum", "multi_krum", "three_sigma", "bulyan"] {
+        let run = sim.clone().set("tiers.global.aggregator", aggregator).run().unwrap();
+        let attacker = run.participation.workers["worker1"];
+        assert_eq!((attacker.contributions, attacker.rejected, kinds(&run)), (0, 5, vec![]), "{aggregator}");
+    }
 }
 
 #[test]
@@ -71,6 +87,7 @@ fn a_test_fails_if_a_fault_fires_in_none_of_its_runs() {
     for (unfired, name) in [
         (sim.clone().crash("worker2", "1h"), "crash: worker2"),
         (sim.clone().set("faults.messages", "[{loss: 0.5, from: 1h}]"), "faults.messages.0"),
+        (sim.clone().fault("{at: 1ms, partition: [[worker1], [worker2]]}"), "cut no link"),
         (sim.clone().set("faults.dropout", 1e-9), "faults.dropout"),
     ] {
         for error in

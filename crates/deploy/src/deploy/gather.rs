@@ -80,7 +80,12 @@ impl From<Results> for Gathered {
 /// # Errors
 /// Files that cannot be read or written. Nodes without a report are warned about.
 pub fn gather(run: &Path, plan: &Plan, learner: Option<&dyn Learner>) -> anyhow::Result<Gathered> {
-    let gathered = Gathered::from(collect(run, plan, learner, false)?);
+    let results = collect(run, plan, learner, false)?;
+    let mut reviewed = results.record.clone();
+    reviewed.conclude(plan, false, || None);
+    // The caller has the scenario's warnings in its plan.
+    let findings = reviewed.findings.into_iter().filter(|finding| finding.kind != FindingKind::Scenario);
+    let gathered = Gathered { warnings: findings.map(|finding| finding.text).collect(), ..results.into() };
     let path = run.join(file::SUMMARY);
     hcddl_files::atomic::replace(&path, hcddl_files::json(&gathered.summary).as_bytes())
         .with_context(|| format!("cannot write `{}`", path.display()))?;

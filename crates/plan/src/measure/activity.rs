@@ -29,6 +29,8 @@ pub struct Activity {
     pub rules: BTreeSet<usize>,
     pub injections: BTreeSet<usize>,
     pub warnings: Vec<String>,
+    /// The clients that their servers could not reach at the end.
+    pub cut_off: BTreeSet<NodeId>,
 }
 
 /// A run may have a million of these.
@@ -172,6 +174,7 @@ impl Activity {
             add(&mut own.normalized, other.normalized);
             add(&mut own.inflated, other.inflated);
         }
+        self.cut_off.extend(node.cut_off);
         self.injections.extend(node.injections);
         self.warnings.extend(node.warnings.iter().map(|text| hcddl_domain::text::in_cell(text, 400)));
         self.warnings.truncate(WARNINGS_MAX);

@@ -7,10 +7,11 @@ use super::network::Cut;
 use hcddl_domain::{NodeId, Time};
 use hcddl_plan::factory::Begin;
 use hcddl_plan::measure::outcome::{SpanKind, TimelineSpan};
-use hcddl_plan::plan::Fault;
+use hcddl_plan::plan::{Fault, Traffic};
 use hcddl_protocol::node::Reason;
 use hcddl_runtime::run::RunError;
 use hcddl_runtime::run::carrier::Runner;
+use std::collections::BTreeSet;
 
 impl<R: Runner> Conductor<'_, R> {
     /// A fault of the plan happens.
@@ -20,7 +21,6 @@ impl<R: Runner> Conductor<'_, R> {
         let event = &plan.faults.events[index as usize];
         self.trace.push(&[self.now.0, u64::from(index) | (7 << 32), 0, 0]);
         tracing::info!(target: "hcddl::node", time_s = self.now.seconds(), key = %format!("faults.events.{index}"), "fault");
-        self.core.account.activity.faults.insert(index, self.now);
         self.show_fault(&event.fault);
         match &event.fault {
             Fault::Crash(node) => {
@@ -43,7 +43,22 @@ impl<R: Runner> Conductor<'_, R> {
             Fault::Partition(groups) => self.cut(Cut::Partition(groups)),
             Fault::Heal => self.cut(Cut::Heal),
         }
+        if !matches!(event.fault, Fault::Partition(_)) || self.is_partitioned() {
+            self.core.account.activity.faults.insert(index, self.now);
+        }
         Ok(())
+    }
+
+    /// An overlay may use a link between any two clients.
+    fn is_partitioned(&self) -> bool {
+        self.plan.tiers.iter().any(|tier| tier.traffic == Traffic::Overlay)
+            || self.pairs().into_iter().any(|(a, b)| self.network.is_cut(a, b))
+    }
+
+    /// The clients whose link to their server is down.
+    pub(super) fn cut_off(&self) -> BTreeSet<NodeId> {
+        let nodes = self.plan.nodes.iter().zip((0..).map(NodeId));
+        nodes.filter_map(|(node, id)| self.network.is_cut(node.parent?, id).then_some(id)).collect()
     }
 
     /// A node stops; its memory, jobs and timers are gone.
@@ -143,13 +158,18 @@ impl<R: Runner> Conductor<'_, R> {
         all
     }
 
-    fn cut(&mut self, change: Cut<'_>) {
+    fn pairs(&self) -> Vec<(NodeId, NodeId)> {
         let mut pairs = Vec::new();
         for id in (0..self.plan.nodes.len() as u32).map(NodeId) {
             pairs.extend(
                 self.acquaintances(id).into_iter().filter(|other| *other > id).map(|other| (id, other)),
             );
         }
+        pairs
+    }
+
+    fn cut(&mut self, change: Cut<'_>) {
+        let pairs = self.pairs();
         for (a, b) in self.network.change(self.now, change, &pairs) {
             self.changed(a, b, self.plan.faults.detection);
         }

@@ -470,6 +470,7 @@ impl<'a, R: Runner> Conductor<'a, R> {
         }
         let mut activity = std::mem::take(&mut self.core.account.activity);
         self.rules.note_applied(&mut activity);
+        activity.cut_off = self.cut_off();
         let course = std::mem::take(&mut self.probe.state.course);
         record.evidence = Evidence { activity, course, lost: self.down.iter().copied().collect() };
         // Jobs after the last evaluation count too.

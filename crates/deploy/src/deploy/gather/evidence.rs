@@ -27,7 +27,10 @@ pub(super) fn read(
     for (lives, id) in lives.iter().zip(ids()) {
         // A checkpoint carries the account into the next incarnation.
         let count = if plan.keeps_checkpoints(id) { 1 } else { lives.len() };
-        for own in lives.iter().rev().filter_map(stored).take(count) {
+        for (age, mut own) in lives.iter().rev().filter_map(stored).take(count).enumerate() {
+            if age > 0 {
+                own.cut_off.clear();
+            }
             is_whole &= own.is_whole();
             activity.merge(own);
         }

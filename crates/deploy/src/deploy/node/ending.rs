@@ -264,6 +264,13 @@ impl<W: World> Stage<'_, W> {
         let over = self.over.clone().expect("only when the run is over");
         let saved = self.world.saved(true);
         self.rules.note_applied(&mut self.core.account.activity);
+        let clients = self.plan.nodes[self.me.index()].children.iter().copied();
+        self.core.account.activity.cut_off = clients
+            .filter(|client| {
+                self.lost.contains(client)
+                    && (self.excluded.contains(client) || !self.understood.contains(client))
+            })
+            .collect();
         self.books.evaluate_last(&over, &mut self.core.account);
         let (now, traffic) = (self.now(), self.world.traffic());
         let ended = self.books.finish(now, &over, &traffic, &mut self.core.account, further_models);

@@ -48,6 +48,11 @@ pub(super) fn sort(
             // One that falls into the last evaluation changes no training.
             let has_fired = activity.faults.get(&index).is_some_and(|at| at.0 <= length.0 + 1);
             enter(describe(plan, event), has_fired, FindingKind::UnfiredFault, &|name| {
+                if matches!(event.fault, Fault::Partition(_)) && event.at.0 < length.0 {
+                    return format!(
+                        "the fault `{name}` of `faults.events` cut no link; put both ends of a link into different groups"
+                    );
+                }
                 format!(
                     "the fault `{name}` of `faults.events` never fired, because training ended after {length}; set an earlier time, or train longer"
                 )

@@ -22,6 +22,7 @@ use super::participation::Participation;
 use super::record::RunRecord;
 use crate::plan::Plan;
 use hcddl_domain::NodeId;
+use hcddl_protocol::node::end::End;
 use serde::{Deserialize, Serialize};
 
 /// Something that the reader of a result should know: an item of `result.findings` in summary.json.
@@ -116,12 +117,17 @@ pub(super) fn review(record: &mut RunRecord, plan: &Plan, classes: impl FnOnce()
     found.extend(
         scores::unusable(record, plan).into_iter().map(|text| Finding::new(FindingKind::DoubtfulScore, text)),
     );
+    if record.end.is_complete() || record.end == End::Interrupted {
+        found.extend(participants::stranded(plan, &activity, &lost));
+    }
+    let (applied, unapplied) = faults::sort(record, plan, &activity, lost.is_empty());
+    if activity.is_whole() {
+        record.applied = applied;
+    }
     // Any other end is reported already, and explains the rest.
     if record.end.is_complete() {
         if activity.is_whole() {
-            found.extend(participants::findings(record, plan, &activity, &lost));
-            let (applied, unapplied) = faults::sort(record, plan, &activity, lost.is_empty());
-            record.applied = applied;
+            found.extend(participants::findings(record, plan, &activity));
             found.extend(unapplied);
         }
         // The loss of reinforcement learning does not measure progress, and privacy noise would look like a collapse.

@@ -50,13 +50,8 @@ pub(super) fn of_policies(plan: &Plan, activity: &Activity) -> impl Iterator<Ite
     activity.warnings.iter().cloned().chain(of_weights)
 }
 
-pub(super) fn findings(
-    record: &RunRecord,
-    plan: &Plan,
-    activity: &Activity,
-    lost: &[NodeId],
-) -> Vec<Finding> {
-    let mut found = Vec::from_iter(stranded(plan, lost));
+pub(super) fn findings(record: &RunRecord, plan: &Plan, activity: &Activity) -> Vec<Finding> {
+    let mut found = Vec::new();
     if record.totals.commits > 0 {
         found.extend(
             [true, false].into_iter().filter_map(|are_workers| silent(record, plan, activity, are_workers)),
@@ -79,8 +74,8 @@ fn names(plan: &Plan, nodes: &[NodeId]) -> String {
     listed(&Vec::from_iter(nodes.iter().map(|node| plan.nodes[node.index()].name.as_str())), 3)
 }
 
-fn stranded(plan: &Plan, lost: &[NodeId]) -> Option<Finding> {
-    let is_lost = |node: &NodeId| lost.binary_search(node).is_ok();
+pub(super) fn stranded(plan: &Plan, activity: &Activity, lost: &[NodeId]) -> Option<Finding> {
+    let is_lost = |node: &NodeId| lost.binary_search(node).is_ok() || activity.cut_off.contains(node);
     let parent = |node: &NodeId| plan.nodes[node.index()].parent;
     let workers = links(plan)
         .map(|(_, client)| client)
@@ -145,9 +140,14 @@ fn small_commits(plan: &Plan, activity: &Activity, tier: usize, name: &str) -> O
 
 fn unused(plan: &Plan, tier: usize, name: &str, work: WorkAccount) -> Option<Finding> {
     let (WorkAccount { contributions, dropped, rejected, .. }, tier) = (work, &plan.tiers[tier]);
+    // Krum is meant to take a single update of each round.
+    let rejected = if tier.fold.name.ends_with("krum") { 0 } else { rejected };
     let unused = dropped.saturating_add(rejected);
-    let (policy, aggregator, all) =
-        (&tier.policy.name, &tier.fold.name, unused.saturating_add(contributions));
+    let (policy, aggregator, all) = (
+        &tier.policy.name,
+        &tier.fold.name,
+        dropped.saturating_add(work.rejected).saturating_add(contributions),
+    );
     let text = if rejected as f64 > REJECTED_SHARE_MIN * (rejected as f64 + contributions as f64) {
         format!(
             "the {name} tier rejected {rejected} of {all} updates, because they were not finite or `{policy}` and `{aggregator}` gave them no weight; check those, and that any trusted client contributes"

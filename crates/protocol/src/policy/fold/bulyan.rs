@@ -3,8 +3,8 @@
 //! The Hidden Vulnerability of Distributed Learning in Byzantium, arXiv 1802.07927).
 
 use super::krum::Apart;
-use super::robust::{by_value, counted};
-use super::{FoldRow, FoldRule, Slice};
+use super::robust::{by_value, counted, rejected};
+use super::{FoldRow, FoldRule, Origin, Slice};
 use hcddl_domain::work::FoldInput;
 use hcddl_domain::{Choice, OptionError, Tables, options};
 use serde::Deserialize;
@@ -55,8 +55,19 @@ impl FoldRule for Bulyan {
         inputs.iter().map(|input| input.weight).collect()
     }
 
-    fn fold(&self, inputs: &[Slice<'_>], _: &[f32], _: &mut [Vec<f32>], out: &mut [f32]) {
-        let inputs = counted(inputs);
+    fn fold(&self, inputs: &[Slice<'_>], base: &[f32], state: &mut [Vec<f32>], out: &mut [f32]) {
+        self.fold_judging(&Origin::UNKNOWN, inputs, base, state, out);
+    }
+
+    fn fold_judging(
+        &self,
+        _: &Origin<'_>,
+        all: &[Slice<'_>],
+        _: &[f32],
+        _: &mut [Vec<f32>],
+        out: &mut [f32],
+    ) -> Vec<usize> {
+        let inputs = counted(all);
         // Of fewer updates than the guarantee needs, as many liars are allowed for as it would cover.
         let liars = self.liars.min(inputs.len().saturating_sub(3) / 4);
         let apart = Apart::of(&inputs);
@@ -80,6 +91,7 @@ impl FoldRule for Bulyan {
             }
             sorted.mean(start..end)
         });
+        rejected(all, |position| !left.contains(&position))
     }
 
     fn least(&self) -> usize {

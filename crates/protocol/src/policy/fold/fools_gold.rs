@@ -2,8 +2,8 @@
 //! their own do not (Fung, Yoon, Beschastnikh: Mitigating Sybils in Federated Learning Poisoning, arXiv 1808.04866). The paper
 //! compares the sums of all updates of each child; here those of one commit are compared, as in FedML with `use_memory: false`.
 
-use super::robust::counted;
-use super::{FoldRow, FoldRule, Slice, linear};
+use super::robust::{counted, rejected};
+use super::{FoldRow, FoldRule, Origin, Slice, linear};
 use hcddl_domain::work::FoldInput;
 use hcddl_domain::{Choice, NoOptions, OptionError, Tables, math, options};
 use std::sync::Arc;
@@ -84,8 +84,19 @@ impl FoldRule for FoolsGold {
         inputs.iter().map(|input| input.weight).collect()
     }
 
-    fn fold(&self, inputs: &[Slice<'_>], _: &[f32], _: &mut [Vec<f32>], out: &mut [f32]) {
-        let inputs = counted(inputs);
+    fn fold(&self, inputs: &[Slice<'_>], base: &[f32], state: &mut [Vec<f32>], out: &mut [f32]) {
+        self.fold_judging(&Origin::UNKNOWN, inputs, base, state, out);
+    }
+
+    fn fold_judging(
+        &self,
+        _: &Origin<'_>,
+        all: &[Slice<'_>],
+        _: &[f32],
+        _: &mut [Vec<f32>],
+        out: &mut [f32],
+    ) -> Vec<usize> {
+        let inputs = counted(all);
         let trust = trust(&inputs.iter().map(|input| input.values).collect::<Vec<_>>());
         let sum = trust.iter().sum::<f64>().max(f64::MIN_POSITIVE);
         let trusted: Vec<Slice<'_>> = inputs
@@ -94,6 +105,7 @@ impl FoldRule for FoolsGold {
             .map(|(input, trust)| Slice { weight: (f64::from(input.weight) * trust / sum) as f32, ..**input })
             .collect();
         linear(&trusted, out);
+        rejected(all, |position| trusted[position].weight != 0.0)
     }
 
     fn least(&self) -> usize {

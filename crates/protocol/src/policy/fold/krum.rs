@@ -5,8 +5,8 @@
 //! or the mean of the `chosen` best (Multi-Krum). Of equal scores the first is taken. The program behind "Byzantine-robust learning on
 //! heterogeneous datasets via bucketing" (arXiv 2006.09365) adds up fourth powers: `power: 4`.
 
-use super::robust::{counted, squared_distances};
-use super::{FoldRow, FoldRule, Slice, linear};
+use super::robust::{counted, rejected, squared_distances};
+use super::{FoldRow, FoldRule, Origin, Slice, linear};
 use hcddl_domain::work::FoldInput;
 use hcddl_domain::{Choice, OptionError, Tables, options};
 use serde::{Deserialize, Serialize};
@@ -116,14 +116,26 @@ impl FoldRule for Krum {
         inputs.iter().map(|input| input.weight).collect()
     }
 
-    fn fold(&self, inputs: &[Slice<'_>], _: &[f32], _: &mut [Vec<f32>], out: &mut [f32]) {
-        let inputs = counted(inputs);
+    fn fold(&self, inputs: &[Slice<'_>], base: &[f32], state: &mut [Vec<f32>], out: &mut [f32]) {
+        self.fold_judging(&Origin::UNKNOWN, inputs, base, state, out);
+    }
+
+    fn fold_judging(
+        &self,
+        _: &Origin<'_>,
+        all: &[Slice<'_>],
+        _: &[f32],
+        _: &mut [Vec<f32>],
+        out: &mut [f32],
+    ) -> Vec<usize> {
+        let inputs = counted(all);
         let mut chosen = self.choose(&inputs);
         chosen.sort_unstable();
         let share = 1.0 / chosen.len().max(1) as f32;
         let taken: Vec<Slice<'_>> =
             chosen.iter().map(|i| Slice { weight: share * inputs[*i].weight, ..*inputs[*i] }).collect();
         linear(&taken, out);
+        rejected(all, |position| chosen.binary_search(&position).is_ok())
     }
 
     fn least(&self) -> usize {

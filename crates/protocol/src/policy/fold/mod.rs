@@ -229,6 +229,11 @@ pub struct Origin<'a> {
     pub by: NodeId,
 }
 
+impl Origin<'_> {
+    /// For rules that do not look at it.
+    const UNKNOWN: Self = Self { places: &[], by: hcddl_domain::NodeId(0) };
+}
+
 /// How little a model tells about whether one client took part.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
 pub struct ClientPrivacy {

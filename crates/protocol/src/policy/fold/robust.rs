@@ -12,6 +12,12 @@ pub(super) fn counted<'a, 'b>(inputs: &'b [Slice<'a>]) -> Vec<&'b Slice<'a>> {
     inputs.iter().filter(|input| input.weight != 0.0).collect()
 }
 
+/// The indices of the inputs that a rule has left out. `is_taken` gets a position among those that are [`counted`].
+pub(super) fn rejected(inputs: &[Slice<'_>], is_taken: impl Fn(usize) -> bool) -> Vec<usize> {
+    let indices = (0..inputs.len()).filter(|index| inputs[*index].weight != 0.0);
+    indices.enumerate().filter(|(position, _)| !is_taken(*position)).map(|(_, index)| index).collect()
+}
+
 /// What all inputs say of one value, ascending; there is one at least.
 #[derive(Clone, Copy)]
 pub(super) struct Sorted<'a> {

@@ -3,8 +3,8 @@
 //! deviation, which a few liars cannot move (Hampel's identifier; FedML's defence `three_sigma` has mean and deviation of the
 //! scores here, which hide a liar among fewer than eleven updates).
 
-use super::robust::{counted, squared_distance};
-use super::{FoldRow, FoldRule, Slice, linear};
+use super::robust::{counted, rejected, squared_distance};
+use super::{FoldRow, FoldRule, Origin, Slice, linear};
 use hcddl_domain::work::FoldInput;
 use hcddl_domain::{Choice, OptionError, Tables, options};
 use serde::Deserialize;
@@ -64,11 +64,22 @@ impl FoldRule for ThreeSigma {
         inputs.iter().map(|input| input.weight).collect()
     }
 
-    fn fold(&self, inputs: &[Slice<'_>], _: &[f32], _: &mut [Vec<f32>], out: &mut [f32]) {
-        super::median::medians(inputs, out);
-        let inputs = counted(inputs);
+    fn fold(&self, inputs: &[Slice<'_>], base: &[f32], state: &mut [Vec<f32>], out: &mut [f32]) {
+        self.fold_judging(&Origin::UNKNOWN, inputs, base, state, out);
+    }
+
+    fn fold_judging(
+        &self,
+        _: &Origin<'_>,
+        all: &[Slice<'_>],
+        _: &[f32],
+        _: &mut [Vec<f32>],
+        out: &mut [f32],
+    ) -> Vec<usize> {
+        super::median::medians(all, out);
+        let inputs = counted(all);
         if inputs.is_empty() {
-            return;
+            return Vec::new();
         }
         let far: Vec<f64> = inputs.iter().map(|input| squared_distance(input, out).sqrt()).collect();
         let usual = median(far.clone());
@@ -81,6 +92,7 @@ impl FoldRule for ThreeSigma {
         let kept: Vec<Slice<'_>> =
             kept.into_iter().map(|input| Slice { weight: share * input.weight, ..input }).collect();
         linear(&kept, out);
+        rejected(all, |position| far[position] <= most)
     }
 
     fn least(&self) -> usize {
