@@ -203,6 +203,9 @@ class Evaluation(TypedDict, total=False):
     """Which version is saved as `model.safetensors` and gives the run's scores."""
     patience: Union[int, None]
     """Early stopping: ends the run after so many evaluations without a new best on the validation set."""
+    min_site_share: Union[float, None]
+    """The share of the sites that must answer an evaluation, such as 0.8 where some device is always off.
+    With fewer, the score is partial and decides nothing. Default: 1."""
     threshold: Union[str, None]
     """Chooses the decision threshold between two classes for this metric on the validation set. Default: a
     probability of 0.5."""
@@ -760,7 +763,7 @@ class Expect(TypedDict, total=False):
     commits_min: Union[int, None]
     """The run makes at least this many commits."""
     staleness_mean_max: Union[float, None]
-    """Mean staleness is at most this."""
+    """The mean staleness of every tier is at most this."""
     no_lost_update: bool
     """Every update that was sent is in exactly one commit, dropped by the policy, or in flight at the end."""
     weight_digest: Union[str, None]
