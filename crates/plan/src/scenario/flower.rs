@@ -14,7 +14,7 @@ pub(super) const KEY: &str = "flower";
 const LEARNER: &str = "Flower app";
 
 /// The keys that apply to an app: the cluster, but nothing about learning.
-const KEYS: [&str; 16] = [
+const KEYS: [&str; 17] = [
     "name",
     "description",
     "seed",
@@ -30,6 +30,7 @@ const KEYS: [&str; 16] = [
     "training.max_time",
     "training.target_accuracy",
     "training.target",
+    "evaluation.min_site_share",
     "expect",
 ];
 
