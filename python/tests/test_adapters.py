@@ -76,6 +76,7 @@ def test_a_loss_cannot_unfreeze_a_layer():
         simulate(learner(loss=loss), 2)
 
 
+@pytest.mark.filterwarnings("ignore:.*never contributed")
 def test_no_job_outlasts_its_run():
     calls = []
 

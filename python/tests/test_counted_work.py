@@ -85,6 +85,7 @@ def test_a_loop_is_charged_for_the_steps_of_each_job():
 
 
 @pytest.mark.parametrize("hosts", [{}, {"one": {"nodes": ["worker1", "worker2"]}}])
+@pytest.mark.filterwarnings("ignore:.*never contributed")
 def test_counted_jobs_resume_and_do_not_depend_on_threads(hosts):
     changes = {"training.rounds": 9, "hosts": hosts, "evaluation.every": 1}
     options = {
