@@ -186,6 +186,20 @@ impl Session<'_> {
         self.written.evaluation_warnings(&self.plan, learner).iter().for_each(|text| self.cx.warn(text));
     }
 
+    /// Those about the scenario and its data.
+    fn warnings(&self, learner: Option<&dyn Learner>) -> Vec<String> {
+        let of_data = learner
+            .into_iter()
+            .flat_map(|learner| [learner.notes(), self.written.evaluation_warnings(&self.plan, learner)]);
+        self.plan.warnings.iter().cloned().chain(of_data.flatten()).collect()
+    }
+
+    /// The warnings with which the run began.
+    pub(in crate::app) fn first_warnings(&self, learner: Option<&dyn Learner>) -> Vec<String> {
+        let recorded = &self.provenance.warnings;
+        if recorded.is_empty() { self.warnings(learner) } else { recorded.clone() }
+    }
+
     /// As [`Session::learner`], but refuses a simulation that cannot fit in memory.
     pub fn learner_to_simulate(&self) -> Result<Arc<dyn Learner>, UserError> {
         let learner = self.learner()?;
@@ -219,8 +233,10 @@ impl Session<'_> {
         interrupt: Arc<AtomicBool>,
         resume: Option<Checkpoint>,
     ) -> Result<Simulated, RunError> {
-        let of_data =
-            [learner.notes(), self.written.evaluation_warnings(&self.plan, learner.as_ref())].concat();
+        let warnings = match resume {
+            Some(_) => self.first_warnings(Some(learner.as_ref())),
+            None => self.warnings(Some(learner.as_ref())),
+        };
         let mut ran = hcddl_sim::sim::record(
             &self.plan,
             self.cx.registry,
@@ -230,7 +246,7 @@ impl Session<'_> {
             interrupt,
             resume,
         )?;
-        ran.record.note_scenario(of_data);
+        ran.record.replace_scenario_warnings(warnings);
         Ok(ran)
     }
 }

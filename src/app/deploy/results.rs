@@ -50,6 +50,7 @@ pub fn gather_so_far(dir: &Path, is_running: bool, cx: &Context<'_>) -> anyhow::
     // The data may be on the devices only.
     let classes = || learner.or_else(|| session.learner().ok())?.classes();
     gathered.record.conclude(plan, false, classes);
+    gathered.record.replace_scenario_warnings(session.first_warnings(None));
     gathered.record.initial_score = initial_score::read(dir, plan, &gathered.record);
     crate::app::model::write_names(dir).context("cannot write names.json")?;
     let summary = hcddl_files::json(&gathered.record.stored());

@@ -62,7 +62,9 @@ impl Session<'_> {
         if let Some((name, bytes)) = self.surveyed.get() {
             dir.write(name, bytes)?;
         }
-        self.write(self.provenance.clone(), dir, learner)
+        let mut begun = self.provenance.clone();
+        begun.warnings = self.first_warnings(learner);
+        self.write(begun, dir, learner)
     }
 
     /// As [`Session::record`], for a new run that varies the recorded one.
@@ -84,7 +86,10 @@ impl Session<'_> {
 
     /// The text of provenance.json for the hosts of a deployment.
     pub fn provenance_json(&self) -> String {
-        self.json(self.provenance.clone(), None)
+        // A warning may describe one site's data, which is not for the others.
+        let mut begun = self.provenance.clone();
+        begun.warnings.clear();
+        self.json(begun, None)
     }
 
     fn json(&self, begun: Provenance, learner: Option<&dyn Learner>) -> String {

@@ -225,6 +225,13 @@ impl RunRecord {
         warnings.into_iter().for_each(|text| self.add(Finding::new(FindingKind::Scenario, text)));
     }
 
+    /// As [`Self::note_scenario`], in place of those that it has.
+    pub fn replace_scenario_warnings(&mut self, warnings: Vec<String>) {
+        self.warnings = self.new_warnings().cloned().collect();
+        self.findings.retain(|finding| finding.kind != FindingKind::Scenario);
+        self.note_scenario(warnings);
+    }
+
     /// The warnings without those.
     pub fn new_warnings(&self) -> impl Iterator<Item = &String> {
         let known = || self.findings.iter().filter(|finding| finding.kind == FindingKind::Scenario);

@@ -44,6 +44,10 @@ pub struct Provenance {
     /// What was used and left out of its files.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     account: Option<hcddl_learn::data::Account>,
+    /// The warnings about the scenario as the user wrote it, which the stored scenario need not draw again.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub warnings: Vec<String>,
 }
 
 /// What a scenario leaves unsaid.
@@ -142,6 +146,7 @@ impl Provenance {
             scenarios: Vec::new(),
             snapshots: Vec::new(),
             account: None,
+            warnings: Vec::new(),
         }
     }
 
