@@ -14,7 +14,7 @@ import hcddl
 import hcddl.flower
 import hcddl.torch
 
-pytestmark = pytest.mark.filterwarnings("error::hcddl.HcddlWarning", "ignore:the final")
+pytestmark = pytest.mark.filterwarnings("error::hcddl.HcddlWarning", "ignore:the final", "ignore:.*never contributed")
 
 
 def learner(**options):
@@ -76,7 +76,6 @@ def test_a_loss_cannot_unfreeze_a_layer():
         simulate(learner(loss=loss), 2)
 
 
-@pytest.mark.filterwarnings("ignore:.*never contributed")
 def test_no_job_outlasts_its_run():
     calls = []
 

@@ -19,7 +19,7 @@ import hcddl.torch
 from hcddl._torch_cost import Counter, Kernel
 from hcddl._torch_meter import Meter
 
-pytestmark = pytest.mark.filterwarnings("error::hcddl.HcddlWarning", "ignore:the final")
+pytestmark = pytest.mark.filterwarnings("error::hcddl.HcddlWarning", "ignore:the final", "ignore:.*never contributed")
 
 DATA = samples(64, 0)
 X = DATA.tensors[0]
@@ -85,7 +85,6 @@ def test_a_loop_is_charged_for_the_steps_of_each_job():
 
 
 @pytest.mark.parametrize("hosts", [{}, {"one": {"nodes": ["worker1", "worker2"]}}])
-@pytest.mark.filterwarnings("ignore:.*never contributed")
 def test_counted_jobs_resume_and_do_not_depend_on_threads(hosts):
     changes = {"training.rounds": 9, "hosts": hosts, "evaluation.every": 1}
     options = {

@@ -102,7 +102,9 @@ def test_a_run_that_only_timers_keep_alive_says_so_and_fails_its_test(policy):
 @pytest.mark.parametrize("policy", [FedAvg, FedAsync, Deadline])
 def test_clients_that_return_after_the_limit_are_no_stall(policy):
     away = [{"at": at, fault: node} for at, fault in (("3s", "crash"), ("1min", "restart")) for node in WORKERS]
-    assert Sim(scenario("max_time", away)).policy(policy).run().summary.commits > 0
+    with pytest.warns(hcddl.HcddlWarning, match="never fired"):
+        summary = hcddl.simulate(scenario("max_time", away), policy=policy).summary
+    assert summary.commits > 0 and summary.reason == "TimeLimit"
 
 
 def test_a_job_that_outlasts_the_limit_is_no_stall():

@@ -10,7 +10,7 @@ pub(super) fn check(_: &Case<'_>, run: &SimulatedRun) -> Result<bool> {
     ensure!(root.staleness == run.summary.staleness, "{root:?}");
     let mut counts = std::collections::BTreeMap::<String, u64>::new();
     for [names] in hcddl::files::columns::read(&table, ["contributors"]) {
-        names.split(';').for_each(|name| *counts.entry(name.to_owned()).or_default() += 1);
+        names.split_terminator(';').for_each(|name| *counts.entry(name.to_owned()).or_default() += 1);
     }
     for (name, work) in &account.workers {
         let range = work.contributions..=work.contributions + work.rejected;
