@@ -95,7 +95,12 @@ impl Activity {
 
     #[inline]
     pub fn commit(&mut self, plan: &Plan, server: NodeId, commit: &Commit) {
-        let parts = commit.contributors.iter().map(|part| (part.node, commit.staleness(part), part.weight));
+        // The run's totals have the root's staleness already.
+        let is_local = plan.nodes[server.index()].depth > 0;
+        let parts = commit
+            .contributors
+            .iter()
+            .map(|part| (part.node, is_local.then(|| commit.staleness(part)), part.weight));
         self.count_commit(plan, server, parts);
     }
 
@@ -105,7 +110,7 @@ impl Activity {
         &mut self,
         plan: &Plan,
         server: NodeId,
-        updates: impl Iterator<Item = (NodeId, u64, f32)>,
+        updates: impl Iterator<Item = (NodeId, Option<u64>, f32)>,
     ) {
         let node = &plan.nodes[server.index()];
         let Some(tier) = node.role.tier().filter(|tier| *tier < self.tiers.len()) else { return };
@@ -123,7 +128,9 @@ impl Activity {
         for (from, staleness, weight) in updates {
             let Some(client) = self.clients.get_mut(from.index()) else { continue };
             client.committed = client.committed.saturating_add(1);
-            super::account::add(&mut commits.staleness[depth], staleness, 1);
+            if let Some(staleness) = staleness {
+                super::account::add(&mut commits.staleness[depth], staleness, 1);
+            }
             if weight == 0.0 && has_own_weights() {
                 self.unused.entry(from).or_default().weightless += 1;
             }

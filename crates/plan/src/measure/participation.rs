@@ -2,6 +2,7 @@
 
 use super::activity::Activity;
 use super::outcome::Staleness;
+use super::record::RunRecord;
 use crate::plan::{Plan, Role};
 use hcddl_domain::NodeId;
 use serde::{Deserialize, Serialize};
@@ -84,7 +85,7 @@ pub(super) fn links(plan: &Plan) -> impl Iterator<Item = (&crate::plan::NodePlan
 }
 
 impl Participation {
-    pub(super) fn of(plan: &Plan, activity: &Activity, is_deployed: bool) -> Self {
+    pub(super) fn of(plan: &Plan, activity: &Activity, record: &RunRecord) -> Self {
         let Some(deepest) =
             links(plan).map(|(server, _)| usize::from(server.depth)).max().filter(|_| activity.is_whole())
         else {
@@ -102,11 +103,17 @@ impl Participation {
                 (_, 1) => "local".to_owned(),
                 _ => format!("local-{depth}"),
             };
-            TierAccount { name, staleness: Staleness::of(&counts), ..TierAccount::default() }
+            let staleness = if depth == 0 && counts.is_empty() {
+                record.totals.staleness
+            } else {
+                Staleness::of(&counts)
+            };
+            TierAccount { name, staleness, ..TierAccount::default() }
         };
         let mut all = Self { tiers: (0..=deepest).map(tier).collect(), workers: BTreeMap::new() };
         for (server, client) in links(plan) {
-            let (work, node) = (WorkAccount::of(activity, client, is_deployed), &plan.nodes[client.index()]);
+            let (work, node) =
+                (WorkAccount::of(activity, client, record.is_deployed), &plan.nodes[client.index()]);
             let tier = &mut all.tiers[usize::from(server.depth)];
             tier.clients += 1;
             tier.contributors += u64::from(work.contributions > 0);

@@ -48,8 +48,9 @@ fn count_commits(activity: &mut Activity, plan: &Plan, table: &str) {
     for [server, senders, staleness] in columns::read(table, ["node", "contributors", "staleness"]) {
         let Some(server) = ids.get(server) else { continue };
         let cells = senders.split(';').zip(staleness.split(';'));
-        let updates = cells
-            .filter_map(|(sender, staleness)| Some((*ids.get(sender)?, staleness.parse().ok()?, f32::NAN)));
+        let updates = cells.filter_map(|(sender, staleness)| {
+            Some((*ids.get(sender)?, Some(staleness.parse().ok()?), f32::NAN))
+        });
         activity.count_commit(plan, *server, updates);
     }
 }

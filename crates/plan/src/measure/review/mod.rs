@@ -108,7 +108,7 @@ pub struct Evidence {
 /// `classes` may load data, and is called only if it matters.
 pub(super) fn review(record: &mut RunRecord, plan: &Plan, classes: impl FnOnce() -> Option<usize>) {
     let Evidence { activity, course, lost } = std::mem::take(&mut record.evidence);
-    record.participation = Participation::of(plan, &activity, record.is_deployed);
+    record.participation = Participation::of(plan, &activity, record);
     record.note_scenario(plan.warnings.iter().cloned());
     for text in participants::of_policies(plan, &activity).chain(kept_alive_by_timers(record)) {
         record.warn(FindingKind::Policy, text);
