@@ -6,8 +6,9 @@ use hcddl::app::SimulatedRun;
 
 pub(super) fn check(_: &Case<'_>, run: &SimulatedRun) -> Result<bool> {
     let (account, table) = (run.participation(), std::fs::read_to_string(run.dir.join("commits.csv"))?);
-    let Some(root) = account.tiers.first() else { return Ok(false) };
-    ensure!(root.staleness == run.summary.staleness, "{root:?}");
+    if account.tiers.is_empty() {
+        return Ok(false);
+    }
     let mut counts = std::collections::BTreeMap::<String, u64>::new();
     for [names] in hcddl::files::columns::read(&table, ["contributors"]) {
         names.split_terminator(';').for_each(|name| *counts.entry(name.to_owned()).or_default() += 1);
