@@ -2,7 +2,7 @@
 # slower, so its gradients are stale. Try
 #   hcddl sim scenarios/quadratic.yml --set tiers.global.policy=async
 # which applies every gradient and diverges: the learning rate is too high for that staleness.
-# The bound on staleness has a price, of which the run warns: the same workers are always cancelled, and never contribute.
+# The bound on staleness always cancels the same workers, so the run warns that they never contribute.
 description: stale gradients on quadratic functions
 topology: flat(8)
 learner: quadratic(100, 0, 0.1)
